@@ -26,11 +26,14 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
     public async Task<SuiteResult> RunAsync(CancellationToken cancellationToken)
     {
         log.WriteLine("== bench");
-        var projects = Directory.EnumerateFiles(repository.Path("bench"), "*.csproj", SearchOption.AllDirectories).Select(f => Path.GetFileNameWithoutExtension(f)!).Order(StringComparer.Ordinal).ToArray();
+        var projects = Directory.EnumerateFiles(repository.Path("bench"), "*.csproj", SearchOption.AllDirectories)
+            .Select(f => Path.GetFileNameWithoutExtension(f)!).Order(StringComparer.Ordinal).ToArray();
         var failures = new string?[projects.Length];
         await Parallel.ForAsync(
-            0, projects.Length, new ParallelOptions { MaxDegreeOfParallelism = 2, CancellationToken = cancellationToken }, async (i, token) => failures[i] = await FailureOfAsync(projects[i], token));
-        return failures.OfType<string>().Aggregate(new SuiteResult("bench", failures.Count(f => f is null), 0, 0), (result, failure) => result.And(failure));
+            0, projects.Length, new ParallelOptions { MaxDegreeOfParallelism = 2, CancellationToken = cancellationToken },
+            async (i, token) => failures[i] = await FailureOfAsync(projects[i], token));
+        return failures.OfType<string>()
+            .Aggregate(new SuiteResult("bench", failures.Count(f => f is null), 0, 0), (result, failure) => result.And(failure));
     }
 
     /// <summary>Runs one; null when it ended well.</summary>
@@ -42,7 +45,9 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
         }
 
         log.WriteLine($"-- {project}");
-        return await Tool.RunAsync(Path.Combine(repository.Output(project), $"PgCluster.Bench.{project}.dll"), arguments, log, Budget, cancellationToken, environment) switch
+        return await Tool.RunAsync(
+            Path.Combine(repository.Output(project), $"PgCluster.Bench.{project}.dll"), arguments, log, Budget, cancellationToken,
+            environment) switch
         {
             0 or TooSlow => null,
             null => $"{project} did not finish within {Budget.TotalMinutes.ToString(CultureInfo.InvariantCulture)} minutes",

@@ -4,12 +4,14 @@ namespace PgCluster.Build;
 static class ChangedFiles
 {
     /// <summary>Paths from the repository's root, with forward slashes.</summary>
-    public static async Task<IReadOnlyCollection<string>> FindAsync(Repository repository, TextWriter log, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyCollection<string>> FindAsync(
+        Repository repository, TextWriter log, CancellationToken cancellationToken)
     {
         var main = "HEAD";
         foreach (var branch in (string[])["origin/HEAD", "origin/main", "main"])
         {
-            if (await Tool.RunAsync("git", ["-C", repository.Root, "rev-parse", "--quiet", "--verify", branch], TextWriter.Null, null, cancellationToken) is 0)
+            if (await Tool.RunAsync(
+                "git", ["-C", repository.Root, "rev-parse", "--quiet", "--verify", branch], TextWriter.Null, null, cancellationToken) is 0)
             {
                 main = branch;
                 break;
@@ -17,7 +19,11 @@ static class ChangedFiles
         }
 
         var start = (await GitAsync("merge-base", main, "HEAD")).Trim();
-        return [.. $"{await GitAsync("diff", "--name-only", start)}\n{await GitAsync("ls-files", "--others", "--exclude-standard")}".Split('\n', StringSplitOptions.RemoveEmptyEntries)];
+        return
+        [
+            .. $"{await GitAsync("diff", "--name-only", start)}\n{await GitAsync("ls-files", "--others", "--exclude-standard")}"
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        ];
 
         Task<string> GitAsync(params string[] arguments) =>
             Tool.ReadAsync("git", ["-C", repository.Root, "-c", "core.quotePath=false", .. arguments], log, cancellationToken);

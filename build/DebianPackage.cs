@@ -5,12 +5,15 @@ using System.Runtime.InteropServices;
 namespace PgCluster.Build;
 
 /// <summary>
-/// Makes the agent's package for Debian and Ubuntu: the program, the units, the man page, and the texts of packaging/debian. For database hosts: nothing in
-/// it needs PowerShell.
+/// Makes the agent's package for Debian and Ubuntu: the program, the units, the man page, and the texts of packaging/debian. For database
+/// hosts: nothing in it needs PowerShell.
 /// </summary>
 sealed class DebianPackage(Repository repository, TextWriter log)
 {
-    /// <summary>Writes pgcluster_VERSION_ARCHITECTURE.deb to the folder of packages and returns its path; null where there is no dpkg-deb, and the log says so.</summary>
+    /// <summary>
+    /// Writes pgcluster_VERSION_ARCHITECTURE.deb to the folder of packages and returns its path; null where there is no dpkg-deb, and the
+    /// log says so.
+    /// </summary>
     /// <param name="agent">The native program <c>pgcluster</c>, made for this machine's architecture.</param>
     /// <param name="cancellationToken">Ends it.</param>
     public async Task<string?> BuildAsync(string agent, CancellationToken cancellationToken)
@@ -39,16 +42,24 @@ sealed class DebianPackage(Repository repository, TextWriter log)
                 Copy(unit, root, "lib/systemd/system/" + Path.GetFileName(unit), Files.Readable);
             }
 
-            Compress(await File.ReadAllTextAsync(repository.Path("packaging", "man", "pgcluster.1"), cancellationToken), root, "usr/share/man/man1/pgcluster.1.gz");
-            Compress(await File.ReadAllTextAsync(repository.Path("CHANGELOG.md"), cancellationToken), root, "usr/share/doc/pgcluster/changelog.gz");
+            Compress(
+                await File.ReadAllTextAsync(repository.Path("packaging", "man", "pgcluster.1"), cancellationToken), root,
+                "usr/share/man/man1/pgcluster.1.gz");
+            Compress(
+                await File.ReadAllTextAsync(repository.Path("CHANGELOG.md"), cancellationToken), root,
+                "usr/share/doc/pgcluster/changelog.gz");
             Copy(repository.Path("packaging", "debian", "copyright"), root, "usr/share/doc/pgcluster/copyright", Files.Readable);
             Copy(repository.Path("packaging", "monitoring", "alerts.yml"), root, "usr/share/pgcluster/alerts.yml", Files.Readable);
             Copy(repository.Path("packaging", "monitoring", "dashboard.json"), root, "usr/share/pgcluster/dashboard.json", Files.Readable);
-            Copy(repository.Path("module", "THIRD-PARTY-NOTICES.txt"), root, "usr/share/doc/pgcluster/THIRD-PARTY-NOTICES.txt", Files.Readable);
-            Copy(repository.Path("packaging", "debian", "lintian-overrides"), root, "usr/share/lintian/overrides/pgcluster", Files.Readable);
+            Copy(
+                repository.Path("module", "THIRD-PARTY-NOTICES.txt"), root, "usr/share/doc/pgcluster/THIRD-PARTY-NOTICES.txt",
+                Files.Readable);
+            Copy(
+                repository.Path("packaging", "debian", "lintian-overrides"), root, "usr/share/lintian/overrides/pgcluster", Files.Readable);
 
             // In KiB, as dpkg counts.
-            var size = Directory.EnumerateFiles(root, "*", SearchOption.AllDirectories).Sum(file => (new FileInfo(file).Length + 1023) / 1024);
+            var size = Directory.EnumerateFiles(root, "*", SearchOption.AllDirectories)
+                .Sum(file => (new FileInfo(file).Length + 1023) / 1024);
             Files.MakeFolder(Path.Combine(root, "usr/bin"));
             File.CreateSymbolicLink(Path.Combine(root, "usr/bin/pgcluster"), "../lib/pgcluster/pgcluster");
             foreach (var script in (string[])["postinst", "prerm", "postrm"])
@@ -59,7 +70,8 @@ sealed class DebianPackage(Repository repository, TextWriter log)
             var control = await File.ReadAllTextAsync(repository.Path("packaging", "debian", "control"), cancellationToken);
             await File.WriteAllTextAsync(
                 Path.Combine(root, "DEBIAN", "control"),
-                control.Replace("@VERSION@", repository.Version, StringComparison.Ordinal).Replace("@ARCHITECTURE@", architecture, StringComparison.Ordinal)
+                control.Replace("@VERSION@", repository.Version, StringComparison.Ordinal)
+                    .Replace("@ARCHITECTURE@", architecture, StringComparison.Ordinal)
                     .Replace("@SIZE@", size.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal),
                 cancellationToken);
 

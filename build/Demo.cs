@@ -5,8 +5,8 @@ using System.Text.Json;
 namespace PgCluster.Build;
 
 /// <summary>
-/// A three-node cluster on this machine, sixteen writers, a failover under them, and everything taken away again. With PowerShell it is the runbook
-/// examples/demo.ps1; without, the same through the command line.
+/// A three-node cluster on this machine, sixteen writers, a failover under them, and everything taken away again. With PowerShell it is the
+/// runbook examples/demo.ps1; without, the same through the command line.
 /// </summary>
 sealed class Demo(Repository repository, string? pwsh, bool json, TextWriter log)
 {
@@ -23,7 +23,10 @@ sealed class Demo(Repository repository, string? pwsh, bool json, TextWriter log
         // Its streams are ours: the runbook writes its own progress, and Ctrl+C reaches it directly.
         var start = new ProcessStartInfo(
             program,
-            ["-NoLogo", "-NoProfile", "-NonInteractive", "-File", repository.Path("examples", "demo.ps1"), "-Module", Path.Combine(module, "PgCluster.psd1"), .. json ? ["-Json"] : Array.Empty<string>()]);
+            [
+                "-NoLogo", "-NoProfile", "-NonInteractive", "-File", repository.Path("examples", "demo.ps1"), "-Module",
+                Path.Combine(module, "PgCluster.psd1"), .. json ? ["-Json"] : Array.Empty<string>()
+            ]);
         using var process = Process.Start(start) ?? throw new BuildException($"{program} did not start");
         await process.WaitForExitAsync(CancellationToken.None);
         return process.ExitCode;
@@ -36,14 +39,18 @@ sealed class Demo(Repository repository, string? pwsh, bool json, TextWriter log
         var up = false;
         try
         {
-            var playground = JsonElement.Parse(await Tool.ReadAsync(pgcluster, ["playground", "up", "--name", name, "--json"], log, cancellationToken));
+            var playground = JsonElement.Parse(
+                await Tool.ReadAsync(pgcluster, ["playground", "up", "--name", name, "--json"], log, cancellationToken));
             up = true;
             var config = playground.GetProperty("config_file").GetString()!;
             log.Write(await Tool.ReadAsync(pgcluster, ["nodes", "--config-file", config], log, cancellationToken));
             log.WriteLine(string.Create(CultureInfo.InvariantCulture, $"failing over under {Writers} writers"));
             var measured = JsonElement.Parse(await Tool.ReadAsync(
                 pgcluster,
-                ["failover", "--config-file", config, "--yes", "--measure", Writers.ToString(CultureInfo.InvariantCulture), "--uri", playground.GetProperty("client_uri").GetString()!, "--json"],
+                [
+                    "failover", "--config-file", config, "--yes", "--measure", Writers.ToString(CultureInfo.InvariantCulture), "--uri",
+                    playground.GetProperty("client_uri").GetString()!, "--json"
+                ],
                 log, cancellationToken));
             log.Write(await Tool.ReadAsync(pgcluster, ["nodes", "--config-file", config], log, cancellationToken));
             return Show(measured.GetProperty("report"), measured.GetProperty("write_gap"));
@@ -69,7 +76,8 @@ sealed class Demo(Repository repository, string? pwsh, bool json, TextWriter log
         {
             log.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"  {step.GetProperty("name").GetString(),-12}{step.GetProperty("elapsed_seconds").GetDouble() * 1000,8:0.0} ms  {step.GetProperty("node").GetString(),-24} {step.GetProperty("detail").GetString()}"));
+                $"  {step.GetProperty("name").GetString(),-12}{step.GetProperty("elapsed_seconds").GetDouble() * 1000,8:0.0} ms  "
+                    + $"{step.GetProperty("node").GetString(),-24} {step.GetProperty("detail").GetString()}"));
         }
 
         var errors = gap.GetProperty("client_errors").GetInt64();
@@ -77,7 +85,9 @@ sealed class Demo(Repository repository, string? pwsh, bool json, TextWriter log
         var doubled = gap.GetProperty("doubled_commits").GetInt64();
         log.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
-            $"{report.GetProperty("old_primary").GetString()} -> {report.GetProperty("new_primary").GetString()}: write gap {gap.GetProperty("write_gap_ms").GetDouble():0.0} ms, {errors} client errors, {lost} lost and {doubled} doubled of {gap.GetProperty("commits").GetInt64()} commits"));
+            $"{report.GetProperty("old_primary").GetString()} -> {report.GetProperty("new_primary").GetString()}: "
+                + $"write gap {gap.GetProperty("write_gap_ms").GetDouble():0.0} ms, {errors} client errors, {lost} lost and {doubled} "
+                + $"doubled of {gap.GetProperty("commits").GetInt64()} commits"));
         if (json)
         {
             Console.WriteLine(JsonSerializer.Serialize(new

@@ -16,7 +16,8 @@ static class Files
     }
 
     /// <summary>True for a program; Windows knows one by its name.</summary>
-    public static bool IsExecutable(string path) => !OperatingSystem.IsWindows() && File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
+    public static bool IsExecutable(string path) =>
+        !OperatingSystem.IsWindows() && File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
 
     /// <summary>Makes a folder and those above it that are missing.</summary>
     public static void MakeFolder(string folder)

@@ -6,8 +6,8 @@ using System.Xml.Linq;
 namespace PgCluster.Build;
 
 /// <summary>
-/// Makes the module's help file (MAML) from docs/cmdlets.md, so that the page people read and what Get-Help says are one text. Whether the page
-/// agrees with the cmdlets is for the tests to say: they compare the help with the parameters.
+/// Makes the module's help file (MAML) from docs/cmdlets.md, so that the page people read and what Get-Help says are one text. Whether the
+/// page agrees with the cmdlets is for the tests to say: they compare the help with the parameters.
 /// </summary>
 static partial class HelpWriter
 {
@@ -35,7 +35,8 @@ static partial class HelpWriter
             new XAttribute("schema", "maml"),
             topics.Where(t => CmdletName().IsMatch(t.Title)).Select(t => Topic(t.Title, t.Body, shared)));
         Directory.CreateDirectory(Path.GetDirectoryName(target)!);
-        using var writer = XmlWriter.Create(target, new XmlWriterSettings { Indent = true, NewLineChars = "\n", Encoding = new UTF8Encoding(false) });
+        using var writer = XmlWriter.Create(
+            target, new XmlWriterSettings { Indent = true, NewLineChars = "\n", Encoding = new UTF8Encoding(false) });
         root.Save(writer);
     }
 
@@ -74,7 +75,8 @@ static partial class HelpWriter
                 (sets.Count == 0 ? [null] : sets.Select(s => (string?)s)).Select(set => new XElement(
                     Command + "syntaxItem",
                     new XElement(Maml + "name", name),
-                    parameters.Where(p => p.Set is null || p.Set == set).OrderBy(p => p.Position ?? int.MaxValue).Select(p => p.ToXml(withDefault: false))))),
+                    parameters.Where(p => p.Set is null || p.Set == set).OrderBy(p => p.Position ?? int.MaxValue)
+                        .Select(p => p.ToXml(withDefault: false))))),
             new XElement(Command + "parameters", parameters.Select(p => p.ToXml(withDefault: true))),
             new XElement(Command + "inputTypes", Types(Part("Inputs")).Select(t => TypeOf("inputType", t.Name, t.Text))),
             new XElement(Command + "returnValues", Types(Part("Outputs")).Select(t => TypeOf("returnValue", t.Name, t.Text))),
@@ -84,7 +86,8 @@ static partial class HelpWriter
                 Part("Related").Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => new XElement(
                     Maml + "navigationLink", new XElement(Maml + "linkText", line.TrimStart('-', ' ')), new XElement(Maml + "uri")))));
 
-        string Part(string title) => parts.TryGetValue(title, out var part) ? part : throw new BuildException($"docs/cmdlets.md: {name} has no '### {title}'");
+        string Part(string title) =>
+            parts.TryGetValue(title, out var part) ? part : throw new BuildException($"docs/cmdlets.md: {name} has no '### {title}'");
     }
 
     static XElement Example(string title, string body, int number)
@@ -124,7 +127,8 @@ static partial class HelpWriter
             }
 
             var parameter = new Parameter(
-                match.Groups["name"].Value, match.Groups["type"].Success ? match.Groups["type"].Value : "SwitchParameter", match.Groups["text"].Value);
+                match.Groups["name"].Value, match.Groups["type"].Success ? match.Groups["type"].Value : "SwitchParameter",
+                match.Groups["text"].Value);
             foreach (var fact in Facts(match.Groups["facts"].Value))
             {
                 parameter = fact.Split(' ', 2) switch
@@ -155,16 +159,21 @@ static partial class HelpWriter
         return before.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Concat(at < 0 ? [] : [text[at..]]);
     }
 
-    static IEnumerable<(string Name, string Text)> Types(string body) => Items(body).Select(item => TypeItem().Match(item) is { Success: true } match
-        ? (match.Groups["name"].Value, match.Groups["text"].Value)
-        : throw new BuildException($"docs/cmdlets.md: '{item}' is no type; expected - `Type`: text"));
+    static IEnumerable<(string Name, string Text)> Types(string body) =>
+        Items(body).Select(item => TypeItem().Match(item) is { Success: true } match
+            ? (match.Groups["name"].Value, match.Groups["text"].Value)
+            : throw new BuildException($"docs/cmdlets.md: '{item}' is no type; expected - `Type`: text"));
 
     /// <summary>List items, each on one line.</summary>
     static IEnumerable<string> Items(string body) =>
-        Paragraphs(body.Replace("\n- ", "\n\n- ", StringComparison.Ordinal)).Where(p => p.StartsWith("- ", StringComparison.Ordinal)).Select(p => p[2..]);
+        Paragraphs(body.Replace("\n- ", "\n\n- ", StringComparison.Ordinal)).Where(p => p.StartsWith("- ", StringComparison.Ordinal))
+            .Select(p => p[2..]);
 
     static List<string> Paragraphs(string body) =>
-        [.. body.Split("\n\n", StringSplitOptions.RemoveEmptyEntries).Select(p => Blanks().Replace(p, " ").Trim().Trim('*')).Where(p => p.Length > 0)];
+        [
+            .. body.Split("\n\n", StringSplitOptions.RemoveEmptyEntries).Select(p => Blanks().Replace(p, " ").Trim().Trim('*'))
+                .Where(p => p.Length > 0)
+        ];
 
     static IEnumerable<(string Title, string Body)> Sections(string text, string mark)
     {
@@ -229,7 +238,9 @@ static partial class HelpWriter
             Text("description", [Help]),
             Type == "SwitchParameter" && !withDefault
                 ? null
-                : new XElement(Command + "parameterValue", new XAttribute("required", Type == "SwitchParameter" ? "false" : "true"), new XAttribute("variableLength", "false"), Type),
+                : new XElement(
+                    Command + "parameterValue", new XAttribute("required", Type == "SwitchParameter" ? "false" : "true"),
+                    new XAttribute("variableLength", "false"), Type),
             new XElement(Dev + "type", new XElement(Maml + "name", Type), new XElement(Maml + "uri")),
             new XElement(Dev + "defaultValue", Default ?? (Type == "SwitchParameter" ? "False" : "None")));
     }

@@ -1,9 +1,13 @@
 namespace PgCluster.Build;
 
-/// <summary>Installs the packed module where every PowerShell of one user, or of all, finds it: <c>Import-Module PgCluster</c> needs no path then.</summary>
+/// <summary>
+/// Installs the packed module where every PowerShell of one user, or of all, finds it: <c>Import-Module PgCluster</c> needs no path then.
+/// </summary>
 public static class Installer
 {
-    /// <summary>Installs a module and returns its new folder. The same version that is there already is replaced as a whole; other versions stay.</summary>
+    /// <summary>
+    /// Installs a module and returns its new folder. The same version that is there already is replaced as a whole; other versions stay.
+    /// </summary>
     /// <param name="module">The folder of the packed module, named like its version, in one named like the module.</param>
     /// <param name="scope"><c>user</c> or <c>all</c>.</param>
     /// <exception cref="BuildException">There is no such scope, or the folder cannot be written.</exception>
@@ -13,7 +17,8 @@ public static class Installer
         var modules = FindModules(scope);
         var target = Path.Combine(modules, Path.GetFileName(Path.GetDirectoryName(module)!), Path.GetFileName(module));
 
-        // Both beside the folder of the modules: on its file system, so that a move is one step, and not where PowerShell looks for modules.
+        // Both beside the folder of the modules: on its file system, so that a move is one step, and not where PowerShell looks for
+        // modules.
         var staged = Path.Combine(Path.GetDirectoryName(modules)!, $".pgcluster-{Guid.NewGuid():n}");
         var replaced = staged + "-replaced";
         try
@@ -55,12 +60,15 @@ public static class Installer
         _ => throw new BuildException($"--scope is user or all, not '{scope}'"),
     };
 
-    static string Folder(Environment.SpecialFolder folder) => Environment.GetFolderPath(folder, Environment.SpecialFolderOption.DoNotVerify);
+    static string Folder(Environment.SpecialFolder folder) =>
+        Environment.GetFolderPath(folder, Environment.SpecialFolderOption.DoNotVerify);
 
     static string Remedy(string scope) => (scope, OperatingSystem.IsWindows()) switch
     {
         ("all", false) => "Installing for all users takes root: sudo, or --scope user.",
-        ("all", true) => "Installing for all users takes an administrator; --scope user does not. A PowerShell that has loaded the module must be closed first.",
+        ("all", true) =>
+            "Installing for all users takes an administrator; --scope user does not. A PowerShell that has loaded the module must be "
+                + "closed first.",
         (_, true) => "A PowerShell that has loaded the module must be closed first.",
         _ => "The folder has to belong to this user.",
     };

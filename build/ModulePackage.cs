@@ -5,8 +5,8 @@ using System.Xml.Linq;
 namespace PgCluster.Build;
 
 /// <summary>
-/// Makes the package that Install-PSResource takes, from a folder or from the PowerShell Gallery: the packed module, and what NuGet wants to know of it,
-/// which is read from the module's manifest.
+/// Makes the package that Install-PSResource takes, from a folder or from the PowerShell Gallery: the packed module, and what NuGet wants
+/// to know of it, which is read from the module's manifest.
 /// </summary>
 static partial class ModulePackage
 {
@@ -32,10 +32,12 @@ static partial class ModulePackage
             Relationships + "Relationships",
             new XElement(
                 Relationships + "Relationship",
-                new XAttribute("Type", "http://schemas.microsoft.com/packaging/2010/07/manifest"), new XAttribute("Target", "/" + Specification), new XAttribute("Id", "specification"))));
+                new XAttribute("Type", "http://schemas.microsoft.com/packaging/2010/07/manifest"),
+                new XAttribute("Target", "/" + Specification), new XAttribute("Id", "specification"))));
 
         var files = Directory.EnumerateFiles(module, "*", SearchOption.AllDirectories)
-            .Select(file => (File: file, Part: Path.GetRelativePath(module, file).Replace('\\', '/'))).OrderBy(f => f.Part, StringComparer.Ordinal).ToList();
+            .Select(file => (File: file, Part: Path.GetRelativePath(module, file).Replace('\\', '/')))
+            .OrderBy(f => f.Part, StringComparer.Ordinal).ToList();
         foreach (var (file, part) in files)
         {
             // With the file's mode: whoever unpacks it with .NET on Linux gets an agent that can be started.
@@ -51,7 +53,11 @@ static partial class ModulePackage
         var cmdlets = List(manifest, "CmdletsToExport");
 
         // The gallery finds a module by its tags: by its kind, and by what it exports.
-        string[] tags = ["PSModule", "PSIncludes_Cmdlet", .. cmdlets.Select(c => "PSCmdlet_" + c), .. cmdlets.Select(c => "PSCommand_" + c), .. List(manifest, "Tags")];
+        string[] tags =
+        [
+            "PSModule", "PSIncludes_Cmdlet", .. cmdlets.Select(c => "PSCmdlet_" + c), .. cmdlets.Select(c => "PSCommand_" + c),
+            .. List(manifest, "Tags")
+        ];
         return new XElement(Nuspec + "package", new XElement(
             Nuspec + "metadata",
             new XElement(Nuspec + "id", Name),
@@ -75,10 +81,14 @@ static partial class ModulePackage
         var all = parts.Append(Specification).ToLookup(part => Path.GetExtension(part).TrimStart('.').ToLowerInvariant());
         return new XElement(
             Types + "Types",
-            new XElement(Types + "Default", new XAttribute("Extension", "rels"), new XAttribute("ContentType", "application/vnd.openxmlformats-package.relationships+xml")),
+            new XElement(
+                Types + "Default", new XAttribute("Extension", "rels"),
+                new XAttribute("ContentType", "application/vnd.openxmlformats-package.relationships+xml")),
             all.Where(e => e.Key.Length > 0)
-                .Select(e => new XElement(Types + "Default", new XAttribute("Extension", e.Key), new XAttribute("ContentType", "application/octet"))),
-            all[""].Select(part => new XElement(Types + "Override", new XAttribute("PartName", "/" + part), new XAttribute("ContentType", "application/octet"))));
+                .Select(e => new XElement(
+                    Types + "Default", new XAttribute("Extension", e.Key), new XAttribute("ContentType", "application/octet"))),
+            all[""].Select(part => new XElement(
+                Types + "Override", new XAttribute("PartName", "/" + part), new XAttribute("ContentType", "application/octet"))));
     }
 
     static void Add(ZipArchive archive, string part, XElement content)
@@ -87,10 +97,13 @@ static partial class ModulePackage
         new XDocument(content).Save(stream);
     }
 
-    static string Value(string manifest, string key) => Find(manifest, key) ?? throw new BuildException($"module/{Name}.psd1 has no {key} = '…'");
+    static string Value(string manifest, string key) =>
+        Find(manifest, key) ?? throw new BuildException($"module/{Name}.psd1 has no {key} = '…'");
 
     static string? Find(string manifest, string key) =>
-        Regex.Match(manifest, $@"^\s*{key}\s*=\s*'((?:[^']|'')*)'", RegexOptions.Multiline) is { Success: true } match ? match.Groups[1].Value.Replace("''", "'", StringComparison.Ordinal) : null;
+        Regex.Match(manifest, $@"^\s*{key}\s*=\s*'((?:[^']|'')*)'", RegexOptions.Multiline) is { Success: true } match
+            ? match.Groups[1].Value.Replace("''", "'", StringComparison.Ordinal)
+            : null;
 
     static IReadOnlyList<string> List(string manifest, string key) =>
         Regex.Match(manifest, $@"^\s*{key}\s*=\s*@\(([^)]*)\)", RegexOptions.Multiline) is { Success: true } match

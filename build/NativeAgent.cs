@@ -6,8 +6,8 @@ using System.Xml.Linq;
 namespace PgCluster.Build;
 
 /// <summary>
-/// The agent as one native file, which needs no .NET where it runs. Compiling it takes a minute or more, so it is kept in artifacts/native and made anew only when something
-/// that goes into it has changed.
+/// The agent as one native file, which needs no .NET where it runs. Compiling it takes a minute or more, so it is kept in artifacts/native
+/// and made anew only when something that goes into it has changed.
 /// </summary>
 sealed class NativeAgent(Repository repository, TextWriter log)
 {
@@ -20,7 +20,10 @@ sealed class NativeAgent(Repository repository, TextWriter log)
     /// <summary>Why there is none; null as long as there is one, or none was asked for.</summary>
     public string? WhyNot { get; private set; }
 
-    /// <summary>The program, compiled when there is no current one; null where it cannot be compiled: <see cref="WhyNot"/> has the reason, and the log too.</summary>
+    /// <summary>
+    /// The program, compiled when there is no current one; null where it cannot be compiled: <see cref="WhyNot"/> has the reason, and the
+    /// log too.
+    /// </summary>
     /// <exception cref="BuildException">It could be compiled, but has an error.</exception>
     public async Task<string?> GetAsync(CancellationToken cancellationToken)
     {
@@ -42,7 +45,8 @@ sealed class NativeAgent(Repository repository, TextWriter log)
     }
 
     /// <summary>The program if it is there and current; never compiles.</summary>
-    public async Task<string?> FindAsync(CancellationToken cancellationToken) => IsKept(await StateAsync(cancellationToken)) ? Program : null;
+    public async Task<string?> FindAsync(CancellationToken cancellationToken) =>
+        IsKept(await StateAsync(cancellationToken)) ? Program : null;
 
     bool IsKept(string state) => File.Exists(Program) && File.Exists(StateFile) && File.ReadAllText(StateFile) == state;
 
@@ -71,7 +75,10 @@ sealed class NativeAgent(Repository repository, TextWriter log)
         log.WriteLine("compiling the native pgcluster");
         var made = repository.Path("artifacts", "native", "new");
         await Tool.DotnetAsync(
-            ["publish", repository.Path(Project), "-c", Repository.Configuration, "--no-restore", "-o", made, .. options, $"-p:CppCompilerAndLinker={compiler}"],
+            [
+                "publish", repository.Path(Project), "-c", Repository.Configuration, "--no-restore", "-o", made, .. options,
+                $"-p:CppCompilerAndLinker={compiler}"
+            ],
             log, cancellationToken);
 
         // A cluster may be running by the old one, which cannot be written to; moved over it, the new one leaves that as it is.
@@ -81,7 +88,9 @@ sealed class NativeAgent(Repository repository, TextWriter log)
         return null;
     }
 
-    static string RuntimeIdentifier => (RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal) ? "linux-musl-" : "linux-") + RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant();
+    static string RuntimeIdentifier =>
+        (RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal) ? "linux-musl-" : "linux-")
+        + RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant();
 
     /// <summary>A digest of everything that goes into the program: other times of the same files make no other program.</summary>
     async Task<string> StateAsync(CancellationToken cancellationToken)
@@ -89,7 +98,8 @@ sealed class NativeAgent(Repository repository, TextWriter log)
         using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         digest.AppendData(Encoding.UTF8.GetBytes(await Tool.ReadAsync("dotnet", ["--version"], log, cancellationToken)));
         var folders = Projects(repository.Path(Project)).Select(p => Path.GetDirectoryName(p)!).Append(repository.Path("protos"));
-        foreach (var file in folders.SelectMany(f => Directory.EnumerateFiles(f, "*", SearchOption.AllDirectories)).Concat(Directory.EnumerateFiles(repository.Root, "Directory.*")).Order(StringComparer.Ordinal))
+        foreach (var file in folders.SelectMany(f => Directory.EnumerateFiles(f, "*", SearchOption.AllDirectories))
+            .Concat(Directory.EnumerateFiles(repository.Root, "Directory.*")).Order(StringComparer.Ordinal))
         {
             digest.AppendData(Encoding.UTF8.GetBytes(Path.GetRelativePath(repository.Root, file)));
             digest.AppendData(SHA256.HashData(await File.ReadAllBytesAsync(file, cancellationToken)));

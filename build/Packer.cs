@@ -4,9 +4,9 @@ using System.Text.RegularExpressions;
 namespace PgCluster.Build;
 
 /// <summary>
-/// Makes the installable module: the files of module/, the help made from docs/cmdlets.md, the assemblies that PowerShell loads itself in bin/, everything they need in bin/deps/
-/// (a load context of its own), and the agent in bin/agent/, so that a playground needs nothing else. What PowerShell loads is portable: the module works on every system that
-/// has PowerShell, whatever it was packed on.
+/// Makes the installable module: the files of module/, the help made from docs/cmdlets.md, the assemblies that PowerShell loads itself in
+/// bin/, everything they need in bin/deps/ (a load context of its own), and the agent in bin/agent/, so that a playground needs nothing
+/// else. What PowerShell loads is portable: the module works on every system that has PowerShell, whatever it was packed on.
 /// </summary>
 sealed partial class Packer(Repository repository, TextWriter log)
 {
@@ -15,7 +15,9 @@ sealed partial class Packer(Repository repository, TextWriter log)
 
     /// <summary>Packs what was built before; returns the module's folder.</summary>
     /// <param name="cancellationToken">Ends it.</param>
-    /// <param name="quickly">Compile nothing: takes the native agent when a current one is there, and else the agent as it was built, which starts slower.</param>
+    /// <param name="quickly">
+    /// Compile nothing: takes the native agent when a current one is there, and else the agent as it was built, which starts slower.
+    /// </param>
     public async Task<string> PackAsync(CancellationToken cancellationToken, bool quickly = false)
     {
         await PackCmdletsAsync(cancellationToken);
@@ -66,7 +68,8 @@ sealed partial class Packer(Repository repository, TextWriter log)
         // PowerShell has its own; a second one would make our cmdlets no cmdlets.
         if (File.Exists(Path.Combine(staged, "System.Management.Automation.dll")))
         {
-            throw new BuildException("the closure of PgCluster.Cmdlets holds System.Management.Automation.dll: PowerShellStandard.Library must be compile-only");
+            throw new BuildException(
+                "the closure of PgCluster.Cmdlets holds System.Management.Automation.dll: PowerShellStandard.Library must be compile-only");
         }
     }
 
@@ -101,10 +104,10 @@ sealed partial class Packer(Repository repository, TextWriter log)
     }
 
     /// <summary>
-    /// Machine code beside the IL: an agent may run for months before its first failover, and that one must not wait for the JIT while clients do.
-    /// That holds for the framework's generics over our own types too, of which every asynchronous method needs a few: they are compiled here, and checked
-    /// against the framework that is there when they are used. The compiler for it is a package of its own; where the feed has none for this machine, the IL alone
-    /// does the same, slower the first time.
+    /// Machine code beside the IL: an agent may run for months before its first failover, and that one must not wait for the JIT while
+    /// clients do. That holds for the framework's generics over our own types too, of which every asynchronous method needs a few: they are
+    /// compiled here, and checked against the framework that is there when they are used. The compiler for it is a package of its own;
+    /// where the feed has none for this machine, the IL alone does the same, slower the first time.
     /// </summary>
     async Task<string> PublishPrecompiledAsync(string project, string target, CancellationToken cancellationToken)
     {
@@ -130,7 +133,10 @@ sealed partial class Packer(Repository repository, TextWriter log)
     async Task PublishAsync(string project, string target, string[] options, CancellationToken cancellationToken)
     {
         await Tool.DotnetAsync(
-            ["publish", repository.Path(project), "-c", Repository.Configuration, "-o", target, "-p:PublishDocumentationFiles=false", "-p:PublishReferencesDocumentationFiles=false", .. options],
+            [
+                "publish", repository.Path(project), "-c", Repository.Configuration, "-o", target, "-p:PublishDocumentationFiles=false",
+                "-p:PublishReferencesDocumentationFiles=false", .. options
+            ],
             log, cancellationToken);
         foreach (var symbols in Directory.EnumerateFiles(target, "*.pdb"))
         {

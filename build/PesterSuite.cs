@@ -7,7 +7,8 @@ namespace PgCluster.Build;
 sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log, bool isBehind = false)
 {
     /// <summary>All files there are.</summary>
-    public IEnumerable<string> Files => Directory.EnumerateFiles(repository.Path("tests", "Pester"), "*.Tests.ps1").Order(StringComparer.Ordinal);
+    public IEnumerable<string> Files =>
+        Directory.EnumerateFiles(repository.Path("tests", "Pester"), "*.Tests.ps1").Order(StringComparer.Ordinal);
 
     /// <summary>Runs files; null when there are none.</summary>
     /// <param name="name">What the result and its report are called.</param>
@@ -24,7 +25,10 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log, bo
         log.WriteLine($"== {name}");
         if (pwsh is null)
         {
-            return new SuiteResult(name, 0, 0, files.Count) { NotRun = [.. files.Select(f => new NotRun(Path.GetFileName(f), "there is no PowerShell 7.6 or newer"))] };
+            return new SuiteResult(name, 0, 0, files.Count)
+            {
+                NotRun = [.. files.Select(f => new NotRun(Path.GetFileName(f), "there is no PowerShell 7.6 or newer"))]
+            };
         }
 
         return await RunAsync(pwsh, name, files, budget, cancellationToken) with
@@ -33,7 +37,8 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log, bo
         };
     }
 
-    async Task<SuiteResult> RunAsync(string program, string name, IEnumerable<string> files, TimeSpan budget, CancellationToken cancellationToken)
+    async Task<SuiteResult> RunAsync(
+        string program, string name, IEnumerable<string> files, TimeSpan budget, CancellationToken cancellationToken)
     {
         var report = repository.Path("artifacts", "test-results", name + ".json");
         Directory.CreateDirectory(Path.GetDirectoryName(report)!);
@@ -43,14 +48,18 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log, bo
             words[0],
             [
                 .. words[1..], "-NoLogo", "-NoProfile", "-NonInteractive", "-File", repository.Path("build", "Invoke-PesterSuite.ps1"),
-                "-Pester", Repository.Pester, "-ModulePath", repository.ModulePath, "-Report", report, "-List", string.Join(Path.PathSeparator, files),
+                "-Pester", Repository.Pester, "-ModulePath", repository.ModulePath, "-Report", report, "-List",
+                string.Join(Path.PathSeparator, files),
             ],
             log, budget, cancellationToken, new Dictionary<string, string> { ["DOTNET_TieredPGO"] = "0" });
-        var result = File.Exists(report) ? SuiteResult.FromPester(name, await File.ReadAllLinesAsync(report, cancellationToken)) : new SuiteResult(name, 0, 0, 0);
+        var result = File.Exists(report)
+            ? SuiteResult.FromPester(name, await File.ReadAllLinesAsync(report, cancellationToken))
+            : new SuiteResult(name, 0, 0, 0);
         return exit switch
         {
             null => result.And(string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes} minutes")),
-            not 0 when result.Failed == 0 => result.And(string.Create(CultureInfo.InvariantCulture, $"ended with exit code {exit} although no test failed")),
+            not 0 when result.Failed == 0 =>
+                result.And(string.Create(CultureInfo.InvariantCulture, $"ended with exit code {exit} although no test failed")),
             _ => result,
         };
     }

@@ -39,7 +39,9 @@ try
             try
             {
                 var selection = await TestSelection.ParseAsync(words, repository, log, cancelled.Token);
-                await BuildAsync(selection.Depth == TestDepth.All ? "PgCluster.slnx" : "build/Tests.slnf", words.Count == 0 ? Tool.WithoutAnalyzers : []);
+                await BuildAsync(
+                    selection.Depth == TestDepth.All ? "PgCluster.slnx" : "build/Tests.slnf",
+                    words.Count == 0 ? Tool.WithoutAnalyzers : []);
                 return await new Suites(repository, pwsh, selection, log).RunAsync(cancelled.Token) ? 0 : 1;
             }
             catch (BuildException e)

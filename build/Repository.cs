@@ -17,7 +17,8 @@ sealed class Repository(string root)
     /// <summary>Folder that holds the packed module's folder; a valid entry of PSModulePath.</summary>
     public string ModulePath => Path("artifacts", "module");
 
-    public string Version { get; } = XDocument.Load(System.IO.Path.Combine(root, "Directory.Build.props")).Descendants("Version").Single().Value;
+    public string Version { get; } = XDocument.Load(System.IO.Path.Combine(root, "Directory.Build.props")).Descendants("Version")
+        .Single().Value;
 
     /// <summary>Folder of the packages: the module's for Install-PSResource, the agent's for Debian.</summary>
     public string Packages => Path("artifacts", "packages");
@@ -26,7 +27,8 @@ sealed class Repository(string root)
     public string PackedModule => Path("artifacts", "module", "PgCluster", Version);
 
     /// <summary>Pester's manifest in the package folder: restored with this program.</summary>
-    public static string Pester { get; } = typeof(Repository).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(a => a.Key == "Pester").Value!;
+    public static string Pester { get; } = typeof(Repository).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+        .Single(a => a.Key == "Pester").Value!;
 
     /// <summary>Finds the repository that holds this program.</summary>
     public static Repository Find()

@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace PgCluster.Build;
 
-/// <summary>The table in docs/reliability.md of the servers that the integration suite passed with: one row a Debian release, written by the run itself.</summary>
+/// <summary>
+/// The table in docs/reliability.md of the servers that the integration suite passed with: one row a Debian release, written by the run
+/// itself.
+/// </summary>
 sealed class ServerTable(Repository repository, TextWriter log)
 {
     const string Begin = "<!-- servers: begin -->";
@@ -16,11 +19,16 @@ sealed class ServerTable(Repository repository, TextWriter log)
     /// <summary>Writes the row of a release.</summary>
     public async Task WriteAsync(string release, TestDepth depth, SuiteResult result, CancellationToken cancellationToken)
     {
-        var said = await Tool.ReadAsync(repository.Path("build", "servers.sh"), [release, "dpkg-query", "-W", "-f", "${Package} ${Version}\\n", .. Packages], log, cancellationToken);
-        var versions = said.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(l => l.Split(' ', 2)).Where(w => w is [_, { Length: > 0 }]).ToList();
+        var said = await Tool.ReadAsync(
+            repository.Path("build", "servers.sh"), [release, "dpkg-query", "-W", "-f", "${Package} ${Version}\\n", .. Packages], log,
+            cancellationToken);
+        var versions = said.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(l => l.Split(' ', 2))
+            .Where(w => w is [_, { Length: > 0 }]).ToList();
         var cells = Packages.Select(p => Upstream(versions.First(v => v[0].StartsWith(p.Split('[')[0], StringComparison.Ordinal))[1]));
         var row = string.Create(
-            CultureInfo.InvariantCulture, $"| {release} | {string.Join(" | ", cells)} | {(depth == TestDepth.All ? "`--all`" : "quick")} | {result.Passed} | {result.Skipped} |");
+            CultureInfo.InvariantCulture,
+            $"| {release} | {string.Join(" | ", cells)} | {(depth == TestDepth.All ? "`--all`" : "quick")} | {result.Passed} | "
+                + $"{result.Skipped} |");
         var text = await File.ReadAllTextAsync(Document, cancellationToken);
         await File.WriteAllTextAsync(Document, With(text, release, row), cancellationToken);
         log.WriteLine($"docs/reliability.md: {row}");
@@ -36,8 +44,10 @@ sealed class ServerTable(Repository repository, TextWriter log)
         }
 
         var lines = text[from..to].Split('\n');
-        var rows = lines.Where(l => Array.Exists(Releases, r => r != release && IsOf(r, l))).Append(row).OrderBy(l => Array.FindIndex(Releases, r => IsOf(r, l)));
-        return text[..from] + string.Join('\n', lines.TakeWhile(l => !Array.Exists(Releases, r => IsOf(r, l)) && l.Length > 0).Concat(rows)) + "\n" + text[to..];
+        var rows = lines.Where(l => Array.Exists(Releases, r => r != release && IsOf(r, l))).Append(row)
+            .OrderBy(l => Array.FindIndex(Releases, r => IsOf(r, l)));
+        return text[..from] + string.Join('\n', lines.TakeWhile(l => !Array.Exists(Releases, r => IsOf(r, l)) && l.Length > 0).Concat(rows))
+            + "\n" + text[to..];
     }
 
     static bool IsOf(string release, string line) => line.StartsWith($"| {release} |", StringComparison.Ordinal);

@@ -33,7 +33,9 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
     /// <summary>A suite that broke before it could count.</summary>
     public static SuiteResult Broken(string name, string why) => new SuiteResult(name, 0, 0, 0).And(why);
 
-    /// <summary>Reads the XML report of an xunit executable. Its sums are missing in that of a run that was stopped, so the tests are counted.</summary>
+    /// <summary>
+    /// Reads the XML report of an xunit executable. Its sums are missing in that of a run that was stopped, so the tests are counted.
+    /// </summary>
     public static SuiteResult FromXunit(string name, XDocument report)
     {
         var tests = report.Descendants("test").ToLookup(t => (string?)t.Attribute("result"));
@@ -45,15 +47,22 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
                 .. tests["Fail"].Select(t => FailureOf(t, $"{(string?)t.Attribute("type")}.{(string?)t.Attribute("method")}")),
                 .. errors.Select(e => FailureOf(e, null)),
             ],
-            NotRun = [.. tests["Skip"].Select(t => new NotRun((string?)t.Attribute("name") ?? "?", t.Element("reason")?.Value.Trim() ?? "not run"))],
-            Slowest = Longest(tests.SelectMany(t => t).GroupBy(t => (string?)t.Attribute("type") ?? "?").Select(c => (c.Key, c.Sum(t => (double?)t.Attribute("time") ?? 0)))),
+            NotRun =
+            [
+                .. tests["Skip"]
+                    .Select(t => new NotRun((string?)t.Attribute("name") ?? "?", t.Element("reason")?.Value.Trim() ?? "not run"))
+            ],
+            Slowest = Longest(tests.SelectMany(t => t).GroupBy(t => (string?)t.Attribute("type") ?? "?")
+                .Select(c => (c.Key, c.Sum(t => (double?)t.Attribute("time") ?? 0)))),
         };
     }
 
     /// <summary>Reads what Invoke-PesterSuite.ps1 writes: one JSON object a line for each file.</summary>
     public static SuiteResult FromPester(string name, IEnumerable<string> lines)
     {
-        var files = lines.Select(l => JsonSerializer.Deserialize<PesterFile>(l) ?? throw new BuildException("the Pester report has an empty line")).ToList();
+        var files =
+            lines.Select(l => JsonSerializer.Deserialize<PesterFile>(l) ?? throw new BuildException("the Pester report has an empty line"))
+                .ToList();
         return new SuiteResult(name, files.Sum(f => f.Passed), files.Sum(f => f.Failed), files.Sum(f => f.Skipped))
         {
             Failures = [.. files.SelectMany(f => f.Failures.Select(text => new Failure(text, f.File)))],
@@ -66,9 +75,11 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
     public SuiteResult And(string why) => this with { Failed = Failed + 1, Failures = [.. Failures, new Failure($"{Name}: {why}", null)] };
 
     /// <summary>The line people read.</summary>
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Name}: {Passed} passed, {Failed} failed, {Skipped} skipped");
+    public override string ToString() =>
+        string.Create(CultureInfo.InvariantCulture, $"{Name}: {Passed} passed, {Failed} failed, {Skipped} skipped");
 
-    static (string Name, double Seconds)[] Longest(IEnumerable<(string Name, double Seconds)> parts) => [.. parts.OrderByDescending(p => p.Seconds).Take(10)];
+    static (string Name, double Seconds)[] Longest(IEnumerable<(string Name, double Seconds)> parts) =>
+        [.. parts.OrderByDescending(p => p.Seconds).Take(10)];
 
     /// <summary>The name and the message: whoever reads only the end of a long log sees why.</summary>
     static Failure FailureOf(XElement test, string? method)
@@ -76,7 +87,8 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
         var failure = test.Element("failure");
         var said = string.Concat(failure?.Element("message")?.Value, "\n", failure?.Element("stack-trace")?.Value)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        return new Failure(string.Join("\n    ", [(string?)test.Attribute("name") ?? "?", .. said.Take(MostLines).Select(Shortened)]), method);
+        return new Failure(
+            string.Join("\n    ", [(string?)test.Attribute("name") ?? "?", .. said.Take(MostLines).Select(Shortened)]), method);
     }
 
     static string Shortened(string line) => line.Length <= LongestLine ? line : string.Concat(line.AsSpan(0, LongestLine), " ...");

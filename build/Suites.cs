@@ -20,7 +20,8 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         var packer = new Packer(repository, log);
         await packer.PackCmdletsAsync(cancellationToken);
         var settled = new List<SuiteResult>();
-        foreach (var result in await new TestSchedule(repository, pwsh, selection, PrepareAgentAsync(packer, cancellationToken), log).RunAsync(cancellationToken))
+        foreach (var result in await new TestSchedule(repository, pwsh, selection, PrepareAgentAsync(packer, cancellationToken), log)
+            .RunAsync(cancellationToken))
         {
             settled.Add(await RepeatAsync(result));
         }
@@ -28,7 +29,9 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         return Report(settled);
     }
 
-    /// <summary>The native agent; null where there is none. Whoever works on one area does not wait for its compiler after each change.</summary>
+    /// <summary>
+    /// The native agent; null where there is none. Whoever works on one area does not wait for its compiler after each change.
+    /// </summary>
     Task<string?> FindAgentAsync(CancellationToken cancellationToken) => selection.Depth == TestDepth.Areas && !NeedsDebianPackage
         ? new NativeAgent(repository, log).FindAsync(cancellationToken)
         : new NativeAgent(repository, log).GetAsync(cancellationToken);
@@ -50,20 +53,24 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     /// <summary>What failed in a quick run is run once more, alone: what passes then is named as unstable.</summary>
     async Task<SuiteResult> RepeatAsync(SuiteResult result)
     {
-        if (selection.Depth != TestDepth.Quick || result.Repeat is null || result.Failures.Count is 0 or > MostRepeated || result.Failures.Any(f => f.Part is null))
+        if (selection.Depth != TestDepth.Quick || result.Repeat is null || result.Failures.Count is 0 or > MostRepeated
+            || result.Failures.Any(f => f.Part is null))
         {
             return result;
         }
 
         log.WriteLine($"== {result.Name}: what failed, once more and alone");
         var again = await result.Repeat(result.Failures.Select(f => f.Part!).Distinct());
-        return again.Failed > 0 || again.Passed == 0 ? result : result with { Passed = result.Passed + result.Failed, Failed = 0, Failures = [], Unstable = result.Failures };
+        return again.Failed > 0 || again.Passed == 0
+            ? result
+            : result with { Passed = result.Passed + result.Failed, Failed = 0, Failures = [], Unstable = result.Failures };
     }
 
     // Other servers change nothing for unit tests and cmdlets.
     async Task<bool> RunWithServersAsync(string release, string? agent, CancellationToken cancellationToken)
     {
-        var result = await new XunitSuite(repository, log).RunAsync("integration", "Integration", selection, selection.Budgets.Integration, EnvironmentWith(agent), cancellationToken)
+        var result = await new XunitSuite(repository, log)
+            .RunAsync("integration", "Integration", selection, selection.Budgets.Integration, EnvironmentWith(agent), cancellationToken)
             ?? throw new BuildException("these areas have no integration tests");
         result = await RepeatAsync(result);
         var isSound = Report([result]);
@@ -120,7 +127,9 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         if (selection.Depth == TestDepth.Quick)
         {
             log.WriteLine();
-            log.WriteLine("This was the quick run: every feature once. Pacemaker, five and more nodes, hosts that are cut off, other versions of PostgreSQL, load, and every step at which somebody may die: --all.");
+            log.WriteLine(
+                "This was the quick run: every feature once. Pacemaker, five and more nodes, hosts that are cut off, "
+                    + "other versions of PostgreSQL, load, and every step at which somebody may die: --all.");
         }
 
         log.WriteLine(Total(results));

@@ -1,8 +1,8 @@
 namespace PgCluster.Build;
 
 /// <summary>
-/// Which tests belong to which part of the product. An area is a folder of tests/Unit or tests/Integration, or the subject of Pester files. A folder of src/ has the area of its own name,
-/// and those that are listed here for it.
+/// Which tests belong to which part of the product. An area is a folder of tests/Unit or tests/Integration, or the subject of Pester files.
+/// A folder of src/ has the area of its own name, and those that are listed here for it.
 /// </summary>
 static class TestAreas
 {
@@ -115,14 +115,17 @@ static class TestAreas
     public static (string Area, bool IsQuick) OfPester(string file)
     {
         var name = Path.GetFileName(file).Split('.')[0];
-        return Pester.TryGetValue(name, out var found) ? found : throw new BuildException($"{file} has no area: add '{name}' to build/TestAreas.cs");
+        return Pester.TryGetValue(name, out var found)
+            ? found
+            : throw new BuildException($"{file} has no area: add '{name}' to build/TestAreas.cs");
     }
 
     /// <summary>All areas there are.</summary>
     /// <param name="tests">The folder tests/.</param>
     public static IReadOnlyCollection<string> All(string tests) =>
     [
-        .. ((string[])["Unit", "Integration"]).SelectMany(p => Directory.EnumerateDirectories(Path.Combine(tests, p))).Select(d => Path.GetFileName(d)!)
+        .. ((string[])["Unit", "Integration"]).SelectMany(p => Directory.EnumerateDirectories(Path.Combine(tests, p)))
+            .Select(d => Path.GetFileName(d)!)
             .Except(["Fixtures", "Support", "bin", "obj"])
             .Concat(Pester.Values.Select(p => p.Area)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal),
     ];

@@ -1,11 +1,17 @@
 namespace PgCluster.Build;
 
-/// <summary>Which tests a run has, in the words of each runner. What proves again, or takes long, has the trait Run=all; what runs for long on purpose Run=soak.</summary>
+/// <summary>
+/// Which tests a run has, in the words of each runner. What proves again, or takes long, has the trait Run=all; what runs for long on
+/// purpose Run=soak.
+/// </summary>
 /// <param name="Depth">How much of each suite.</param>
 /// <param name="Areas">Areas that run whole, whatever the depth.</param>
 sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
 {
-    /// <summary>The Debian release whose servers the integration suite runs with, and nothing else runs then; null for those of this machine and all suites.</summary>
+    /// <summary>
+    /// The Debian release whose servers the integration suite runs with, and nothing else runs then; null for those of this machine and all
+    /// suites.
+    /// </summary>
     public string? Servers { get; init; }
 
     /// <summary>For a run that is cut in parts: the areas of this part; null for all but <see cref="Without"/>.</summary>
@@ -17,7 +23,9 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     /// <summary>How many collections of xunit run at once; null for what the project says.</summary>
     public int? Slots { get; init; }
 
-    /// <summary>How long the unit, integration and Pester suites may take. All of them, and a build, fit into what continuous integration has.</summary>
+    /// <summary>
+    /// How long the unit, integration and Pester suites may take. All of them, and a build, fit into what continuous integration has.
+    /// </summary>
     public (TimeSpan Unit, TimeSpan Integration, TimeSpan Pester) Budgets => Depth switch
     {
         TestDepth.Quick => (TimeSpan.FromMinutes(8), TimeSpan.FromMinutes(25), TimeSpan.FromMinutes(15)),
@@ -25,9 +33,13 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
         _ => (TimeSpan.FromMinutes(10), TimeSpan.FromMinutes(75), TimeSpan.FromMinutes(45)),
     };
 
-    /// <summary>Reads what stands behind <c>test</c>: nothing, --all, --soak, --changed, or --for and areas; before it perhaps --servers and a release.</summary>
+    /// <summary>
+    /// Reads what stands behind <c>test</c>: nothing, --all, --soak, --changed, or --for and areas; before it perhaps --servers and a
+    /// release.
+    /// </summary>
     /// <exception cref="BuildException">It is something else, or no such area exists.</exception>
-    public static async Task<TestSelection> ParseAsync(IReadOnlyList<string> words, Repository repository, TextWriter log, CancellationToken cancellationToken)
+    public static async Task<TestSelection> ParseAsync(
+        IReadOnlyList<string> words, Repository repository, TextWriter log, CancellationToken cancellationToken)
     {
         var areas = TestAreas.All(repository.Path("tests"));
         switch (words)
@@ -41,8 +53,10 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
             case ["--soak"]:
                 return new TestSelection(TestDepth.Soak, []);
             case ["--changed"]:
-                var changed = (await ChangedFiles.FindAsync(repository, log, cancellationToken)).SelectMany(f => TestAreas.Of(f, areas)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).ToList();
-                log.WriteLine(changed.Count == 0 ? "no area has changed" : $"whole, because they have changed: {string.Join(", ", changed)}");
+                var changed = (await ChangedFiles.FindAsync(repository, log, cancellationToken)).SelectMany(f => TestAreas.Of(f, areas))
+                    .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).ToList();
+                log.WriteLine(
+                    changed.Count == 0 ? "no area has changed" : $"whole, because they have changed: {string.Join(", ", changed)}");
                 return new TestSelection(TestDepth.Quick, changed);
             case ["--for", _, ..]:
                 var asked = words.Skip(1).SelectMany(w => w.Split(',', StringSplitOptions.RemoveEmptyEntries)).ToList();
@@ -50,7 +64,9 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
                     ?? throw new BuildException($"there is no area '{w}'; there are {string.Join(", ", areas)}")).ToList();
                 return new TestSelection(TestDepth.Areas, found);
             default:
-                throw new BuildException($"test does not take '{string.Join(' ', words)}'; it takes --all, --soak, --changed, or --for AREA, before them --servers with bookworm, trixie or sid");
+                throw new BuildException(
+                    $"test does not take '{string.Join(' ', words)}'; it takes --all, --soak, --changed, or --for AREA, "
+                        + $"before them --servers with bookworm, trixie or sid");
         }
     }
 
@@ -66,16 +82,23 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
             TestDepth.Soak => "[Run=soak]",
             _ => null,
         };
-        var whole = Areas.Where(a => Directory.Exists(repository.Path("tests", project, a)) && Only?.Contains(a) != false && !Without.Contains(a));
+        var whole = Areas.Where(
+            a => Directory.Exists(repository.Path("tests", project, a)) && Only?.Contains(a) != false && !Without.Contains(a));
         List<string> queries = [.. whole.Select(a => $"/*/{Namespace(a)}/[Run!=soak]")];
         if (traits is not null)
         {
             var others = string.Join('&', Without.Select(a => $"(!{Namespace(a)})"));
-            queries.AddRange((Only?.Select(Namespace) ?? [others.Length > 0 ? others : "*"]).Select(namespaces => $"/*/{namespaces}/{traits}"));
+            queries.AddRange(
+                (Only?.Select(Namespace) ?? [others.Length > 0 ? others : "*"]).Select(namespaces => $"/*/{namespaces}/{traits}"));
         }
 
         string Namespace(string area) => $"PgCluster.Tests.{project}.{area}*";
-        return queries.Count == 0 ? null : [.. queries.SelectMany(q => (string[])["-filter", q]), .. Depth == TestDepth.Soak ? ["-explicit", "on"] : Array.Empty<string>()];
+        return queries.Count == 0
+            ? null
+            : [
+                .. queries.SelectMany(q => (string[])["-filter", q]),
+                .. Depth == TestDepth.Soak ? ["-explicit", "on"] : Array.Empty<string>()
+            ];
     }
 
     /// <summary>Those of the files in tests/Pester that run.</summary>
@@ -83,7 +106,8 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     {
         TestDepth.All => files,
         TestDepth.Soak => [],
-        _ => files.Where(f => TestAreas.OfPester(f) is var (area, isQuick) && ((Depth == TestDepth.Quick && isQuick) || Areas.Contains(area))),
+        _ => files.Where(
+            f => TestAreas.OfPester(f) is var (area, isQuick) && ((Depth == TestDepth.Quick && isQuick) || Areas.Contains(area))),
     };
 }
 

@@ -18,7 +18,8 @@ sealed class XunitSuite(Repository repository, TextWriter log, bool isBehind = f
     /// <param name="environment">Variables for the tests.</param>
     /// <param name="cancellationToken">Ends it.</param>
     public async Task<SuiteResult?> RunAsync(
-        string name, string project, TestSelection selection, TimeSpan budget, IReadOnlyDictionary<string, string> environment, CancellationToken cancellationToken)
+        string name, string project, TestSelection selection, TimeSpan budget, IReadOnlyDictionary<string, string> environment,
+        CancellationToken cancellationToken)
     {
         if (selection.ForXunit(project, repository) is not { } filters)
         {
@@ -29,27 +30,37 @@ sealed class XunitSuite(Repository repository, TextWriter log, bool isBehind = f
         string[] slots = selection.Slots is { } count ? ["-maxThreads", count.ToString(CultureInfo.InvariantCulture)] : [];
         return await RunAsync(name, project, selection.Servers, [.. filters, .. slots], budget, environment, cancellationToken) with
         {
-            Repeat = methods => RunAsync(name + "-again", project, selection.Servers, methods.SelectMany(m => (string[])["-method", m]), budget, environment, cancellationToken),
+            Repeat = methods => RunAsync(
+                name + "-again", project, selection.Servers, methods.SelectMany(m => (string[])["-method", m]), budget, environment,
+                cancellationToken),
         };
     }
 
     async Task<SuiteResult> RunAsync(
-        string name, string project, string? servers, IEnumerable<string> filters, TimeSpan budget, IReadOnlyDictionary<string, string> environment, CancellationToken cancellationToken)
+        string name, string project, string? servers, IEnumerable<string> filters, TimeSpan budget,
+        IReadOnlyDictionary<string, string> environment, CancellationToken cancellationToken)
     {
         var report = repository.Path("artifacts", "test-results", name + ".xml");
         Directory.CreateDirectory(Path.GetDirectoryName(report)!);
         File.Delete(report);
         var program = Path.Combine(repository.Output(project), $"PgCluster.Tests.{project}.dll");
         string[] arguments = ["-noLogo", "-noColor", "-result-xml", report, .. filters];
-        string[] words = servers is not null ? [repository.Path("build", "servers.sh"), servers, "dotnet", program] : isBehind ? Tool.Behind(program) : [program];
+        string[] words = servers is not null ? [repository.Path("build", "servers.sh"), servers, "dotnet", program]
+            : isBehind ? Tool.Behind(program)
+            : [program];
         var exit = await Tool.RunAsync(words[0], [.. words[1..], .. arguments], log, budget, cancellationToken, environment, ToReport);
         var late = string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes} minutes");
         if (!File.Exists(report))
         {
-            return SuiteResult.Broken(name, exit is null ? late : string.Create(CultureInfo.InvariantCulture, $"ended with exit code {exit} and without a report"));
+            return SuiteResult.Broken(
+                name,
+                exit is null ? late : string.Create(CultureInfo.InvariantCulture, $"ended with exit code {exit} and without a report"));
         }
 
         var result = SuiteResult.FromXunit(name, XDocument.Load(report));
-        return exit is null ? result.And(late) : exit != 0 && result.Failed == 0 ? result.And(string.Create(CultureInfo.InvariantCulture, $"ended with exit code {exit} although no test failed")) : result;
+        return exit is null ? result.And(late)
+            : exit != 0 && result.Failed == 0
+                ? result.And(string.Create(CultureInfo.InvariantCulture, $"ended with exit code {exit} although no test failed"))
+            : result;
     }
 }

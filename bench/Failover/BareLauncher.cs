@@ -2,7 +2,9 @@ using PgCluster.Playground;
 
 namespace PgCluster.Bench.Failover;
 
-/// <summary>Starts the servers of a playground and nothing that watches over them: the cluster of somebody who does everything by hand.</summary>
+/// <summary>
+/// Starts the servers of a playground and nothing that watches over them: the cluster of somebody who does everything by hand.
+/// </summary>
 internal sealed class BareLauncher : IPlaygroundLauncher
 {
     public bool StartsAgents => false;

@@ -8,8 +8,9 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Bench.Failover;
 
 /// <summary>
-/// The same move with direct commands and nothing else: no lock, no plan, no agents, no store, no proof beyond the shutdown checkpoint. Every
-/// connection is open before, every wait looks each millisecond. What a careful person with perfect reflexes could do, and so the floor.
+/// The same move with direct commands and nothing else: no lock, no plan, no agents, no store, no proof beyond the shutdown checkpoint.
+/// Every connection is open before, every wait looks each millisecond. What a careful person with perfect reflexes could do, and so the
+/// floor.
 /// </summary>
 internal sealed class ByHand : IAsyncDisposable
 {
@@ -33,7 +34,10 @@ internal sealed class ByHand : IAsyncDisposable
         foreach (var pooler in playground.Poolers)
         {
             var uri = LibpqUri.Parse(pooler.Uri);
-            hand._poolers.Add((await AdminConsole.OpenAsync(uri.Host, uri.Port, LibpqUri.Parse(playground.Servers[0].Uri).ToConnectionString().Password!, cancellationToken), pooler));
+            hand._poolers.Add(
+                (await AdminConsole.OpenAsync(
+                    uri.Host, uri.Port, LibpqUri.Parse(playground.Servers[0].Uri).ToConnectionString().Password!, cancellationToken),
+                    pooler));
         }
 
         return hand;
@@ -49,7 +53,10 @@ internal sealed class ByHand : IAsyncDisposable
         }
 
         var old = _playground.Servers.Single(s => !roles[s.Name]);
-        var synchronous = await AskAsync<string>(_servers[old.Name], "select application_name from pg_stat_replication where sync_state in ('sync', 'quorum') order by 1 limit 1", cancellationToken);
+        var synchronous = await AskAsync<string>(
+            _servers[old.Name],
+            "select application_name from pg_stat_replication where sync_state in ('sync', 'quorum') order by 1 limit 1",
+            cancellationToken);
         var target = _playground.Servers.Single(s => s.Name == synchronous);
         var other = _playground.Servers.Single(s => s != old && s != target);
         var uri = LibpqUri.Parse(target.Uri);
@@ -69,7 +76,9 @@ internal sealed class ByHand : IAsyncDisposable
         await FollowAsync(other, uri, cancellationToken);
         await UntilAsync(
             "the other standby streams from the target",
-            () => AskAsync<bool>(_servers[target.Name], "select count(*) > 0 from pg_stat_replication where state = 'streaming'", cancellationToken), cancellationToken);
+            () => AskAsync<bool>(
+                _servers[target.Name], "select count(*) > 0 from pg_stat_replication where state = 'streaming'", cancellationToken),
+            cancellationToken);
         Done("Cascade");
         await RunAsync(_servers[old.Name], "checkpoint", cancellationToken);
         Done("Checkpoint");
@@ -81,13 +90,15 @@ internal sealed class ByHand : IAsyncDisposable
         var checkpoint = ShutdownCheckpoint(old);
         await UntilAsync(
             "the standby has the shutdown checkpoint",
-            () => AskAsync<bool>(_servers[target.Name], $"select pg_last_wal_replay_lsn() > '{checkpoint}'", cancellationToken), cancellationToken);
+            () => AskAsync<bool>(_servers[target.Name], $"select pg_last_wal_replay_lsn() > '{checkpoint}'", cancellationToken),
+            cancellationToken);
         Done("Prove");
 
         await File.WriteAllBytesAsync(Path.Combine(target.DataDirectory, "promote"), [], cancellationToken);
         postmaster.Signal(UnixSignal.User1);
         await UntilAsync(
-            "the standby is promoted", async () => !await AskAsync<bool>(_servers[target.Name], "select pg_is_in_recovery()", cancellationToken), cancellationToken);
+            "the standby is promoted",
+            async () => !await AskAsync<bool>(_servers[target.Name], "select pg_is_in_recovery()", cancellationToken), cancellationToken);
         Done("Promote");
         await Task.WhenAll(_poolers.Select(p => RepointAsync(p.Console, p.Pooler, uri, cancellationToken)));
         Done("Repoint");
@@ -118,7 +129,9 @@ internal sealed class ByHand : IAsyncDisposable
             {
                 if (await AskAsync<bool>(
                     connection,
-                    "select count(*) = 2 and count(*) filter (where sync_state in ('sync', 'quorum')) > 0 from pg_stat_replication where state = 'streaming'", cancellationToken))
+                    "select count(*) = 2 and count(*) filter (where sync_state in ('sync', 'quorum')) > 0 from pg_stat_replication where "
+                        + "state = 'streaming'",
+                    cancellationToken))
                 {
                     return true;
                 }
@@ -143,12 +156,15 @@ internal sealed class ByHand : IAsyncDisposable
 
     private async Task FollowAsync(PlaygroundServer standby, LibpqUri target, CancellationToken cancellationToken)
     {
-        var info = string.Create(CultureInfo.InvariantCulture, $"host={target.Host} port={target.Port} user=replicator passfile={_playground.PasswordFile} application_name={standby.Name}");
+        var info = string.Create(
+            CultureInfo.InvariantCulture,
+            $"host={target.Host} port={target.Port} user=replicator passfile={_playground.PasswordFile} application_name={standby.Name}");
         await RunAsync(_servers[standby.Name], $"alter system set primary_conninfo = '{info}'", cancellationToken);
         await RunAsync(_servers[standby.Name], "select pg_reload_conf()", cancellationToken);
     }
 
-    private static async Task RepointAsync(AdminConsole console, PlaygroundPooler pooler, LibpqUri target, CancellationToken cancellationToken)
+    private static async Task RepointAsync(
+        AdminConsole console, PlaygroundPooler pooler, LibpqUri target, CancellationToken cancellationToken)
     {
         var template = await File.ReadAllTextAsync(pooler.ConfigFile + ".template", cancellationToken);
         await File.WriteAllTextAsync(
@@ -182,7 +198,9 @@ internal sealed class ByHand : IAsyncDisposable
     private static int Postmaster(PlaygroundServer server) =>
         int.Parse(File.ReadLines(Path.Combine(server.DataDirectory, "postmaster.pid")).First(), CultureInfo.InvariantCulture);
 
-    /// <summary>pg_control of a server that was shut down: its state at byte 16 (1: shut down), its last checkpoint's position at byte 32.</summary>
+    /// <summary>
+    /// pg_control of a server that was shut down: its state at byte 16 (1: shut down), its last checkpoint's position at byte 32.
+    /// </summary>
     private static Lsn ShutdownCheckpoint(PlaygroundServer server)
     {
         var control = File.ReadAllBytes(Path.Combine(server.DataDirectory, "global", "pg_control"));

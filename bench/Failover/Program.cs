@@ -5,8 +5,9 @@ using PgCluster.Client;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
 
-// The clients' write gap of a planned failover, ours beside the floor: the same move by hand. Two playgrounds stand side by side all the time, one with
-// agents and proxies for ours, one without for the floor, so that nothing repairs what a hand does; rounds alternate, only one has load at a time.
+// The clients' write gap of a planned failover, ours beside the floor: the same move by hand. Two playgrounds stand side by side all the
+// time, one with agents and proxies for ours, one without for the floor, so that nothing repairs what a hand does; rounds alternate, only
+// one has load at a time.
 var arguments = BenchArguments.Parse(args, ("rounds", 9, 1), ("writers", 16, 1), ("warmup", 1, 0));
 if (arguments is null)
 {
@@ -35,8 +36,11 @@ try
         {
             var round = isOurs ? await MoveOursAsync(cluster, oursInfo, i) : await MoveByHandAsync(hand, floorInfo, i);
             rounds.Add(round);
-            BenchOutput.Progress($"{(i < 0 ? "warm-up" : $"round {i + 1}")} {(isOurs ? "ours " : "floor")} gap {round.Report.WriteGapMs:0} ms, {round.Report.Commits} commits, "
-                + $"{round.Report.ClientErrors} errors, {round.Report.LostCommits} lost, {round.Report.DoubledCommits} doubled{(round.Report.Errors is [var e, ..] ? $" ({e})" : "")}");
+            BenchOutput.Progress(
+                $"{(i < 0 ? "warm-up" : $"round {i + 1}")} {(isOurs ? "ours " : "floor")} gap {round.Report.WriteGapMs:0} ms, "
+                    + $"{round.Report.Commits} commits, "
+                    + $"{round.Report.ClientErrors} errors, {round.Report.LostCommits} lost, {round.Report.DoubledCommits} "
+                    + $"doubled{(round.Report.Errors is [var e, ..] ? $" ({e})" : "")}");
         }
     }
 }
@@ -97,7 +101,8 @@ else
     Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {ratio:0.00} (target: at most 1.2)\n"));
     Console.Out.WriteLine("Steps of the floor\n");
     BenchOutput.Table(steps[false]);
-    Console.Out.WriteLine("Steps of ours, as its report says; clients wait from Pause to the end of Resume, and then until a standby streams\n");
+    Console.Out.WriteLine(
+        "Steps of ours, as its report says; clients wait from Pause to the end of Resume, and then until a standby streams\n");
     BenchOutput.Table(steps[true]);
     Console.Out.WriteLine($"{measured.Sum(r => r.Report.Commits)} commits, {harm} client errors, lost or doubled commits");
 }
@@ -116,12 +121,15 @@ async Task<Round> MoveOursAsync(ClusterConnection cluster, PlaygroundInfo playgr
     }
 
     var report = await FinishAsync(meter);
-    while ((await cluster.GetNodesAsync(token)) is var nodes && (nodes.Any(n => n.State != NodeState.Running) || !nodes.Any(n => n.SyncState is SyncState.Sync or SyncState.Quorum)))
+    while ((await cluster.GetNodesAsync(token)) is var nodes
+        && (nodes.Any(n => n.State != NodeState.Running) || !nodes.Any(n => n.SyncState is SyncState.Sync or SyncState.Quorum)))
     {
         await Task.Delay(20, token);
     }
 
-    return new Round(number, true, report, [.. operation.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => (s.Name, s.ElapsedSeconds * 1000))]) { Operation = operation };
+    return new Round(
+        number, true, report,
+        [.. operation.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => (s.Name, s.ElapsedSeconds * 1000))]) { Operation = operation };
 }
 
 async Task<Round> MoveByHandAsync(ByHand hand, PlaygroundInfo playground, int number)
@@ -153,7 +161,8 @@ internal sealed record Round(int Number, bool IsOurs, WriteGapReport Report, IRe
 
     /// <summary>What of the gap lies outside the pause: chiefly the wait for the first standby that streams from the new primary.</summary>
     public double OutsidePauseMs => Report.WriteGapMs
-        - Steps.SkipWhile(s => !s.Step.Equals("pause", StringComparison.OrdinalIgnoreCase)).TakeWhile(s => !IsAfterResume(s.Step)).Sum(s => s.Ms);
+        - Steps.SkipWhile(s => !s.Step.Equals("pause", StringComparison.OrdinalIgnoreCase)).TakeWhile(s => !IsAfterResume(s.Step))
+            .Sum(s => s.Ms);
 
     private static bool IsAfterResume(string step) => step is "follow" or "Rejoin";
 }

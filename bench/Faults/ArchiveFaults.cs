@@ -58,7 +58,9 @@ internal static class ArchiveFaults
 
             if (Stopwatch.GetElapsedTime(began) > ToArchive)
             {
-                scene.Broke($"the archive lacks the segments {string.Join(", ", missing.Select(n => n.ToString("X", CultureInfo.InvariantCulture)))}");
+                scene.Broke(
+                    $"the archive lacks the segments "
+                        + $"{string.Join(", ", missing.Select(n => n.ToString("X", CultureInfo.InvariantCulture)))}");
                 return;
             }
 
@@ -66,7 +68,8 @@ internal static class ArchiveFaults
         }
     }
 
-    private static Task<string> SwitchAsync(FaultScene scene, string primary) => scene.QueryAsync(primary, "select pg_walfile_name(pg_switch_wal())");
+    private static Task<string> SwitchAsync(FaultScene scene, string primary) =>
+        scene.QueryAsync(primary, "select pg_walfile_name(pg_switch_wal())");
 
     // 256 segments of 16 MiB make one unit of the name's middle part.
     private static int Number(string segment) => (Convert.ToInt32(segment[8..16], 16) * 256) + Convert.ToInt32(segment[16..], 16);

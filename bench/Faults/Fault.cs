@@ -6,7 +6,9 @@ namespace PgCluster.Bench.Faults;
 /// <param name="RunAsync">Does it, and takes it back. Only harm is done here: what heals by itself is left to the cluster.</param>
 internal sealed record Fault(string Name, string What, Func<FaultScene, Task> RunAsync)
 {
-    /// <summary>True when it separates the primary from its standbys but not from etcd, or the other way: etcd must not run beside them.</summary>
+    /// <summary>
+    /// True when it separates the primary from its standbys but not from etcd, or the other way: etcd must not run beside them.
+    /// </summary>
     public bool NeedsOwnEtcd { get; init; }
 
     /// <summary>True when the cluster must archive its WAL.</summary>

@@ -27,13 +27,17 @@ internal static class FaultCatalogue
             return Task.CompletedTask;
         }),
         new("agent-stop", "SIGSTOP of the primary's agent, then CONT", scene =>
-            StopAsync(scene, "agent of " + scene.Primary, scene.Cluster.Agent(scene.Primary).Process ?? throw new InvalidOperationException("no agent runs"))) { Freezes = true },
+            StopAsync(
+                scene, "agent of " + scene.Primary,
+                scene.Cluster.Agent(scene.Primary).Process ?? throw new InvalidOperationException("no agent runs"))) { Freezes = true },
         new("postmaster-stop", "SIGSTOP of the primary's postmaster, then CONT", scene =>
             StopAsync(scene, "postmaster of " + scene.Primary, scene.Cluster.Postmaster(scene.Primary))) { Freezes = true },
         new("node-freeze", "SIGSTOP of everything on the primary's host, then CONT", FreezeAsync) { Freezes = true },
         new("node-cut", "the primary's host cut off from all", CutOffAsync),
-        new("standbys-cut", "the primary cut off from the standbys, not from etcd", scene => CutAsync(scene, scene.StandbyHosts, (network, primary, peer) => network.CutAsync(primary, peer))) { NeedsOwnEtcd = true },
-        new("etcd-cut", "the primary cut off from etcd, not from the standbys", scene => CutAsync(scene, scene.Cluster.EtcdHosts, (network, primary, peer) => network.CutAsync(primary, peer))) { NeedsOwnEtcd = true },
+        new("standbys-cut", "the primary cut off from the standbys, not from etcd", scene =>
+            CutAsync(scene, scene.StandbyHosts, (network, primary, peer) => network.CutAsync(primary, peer))) { NeedsOwnEtcd = true },
+        new("etcd-cut", "the primary cut off from etcd, not from the standbys", scene =>
+            CutAsync(scene, scene.Cluster.EtcdHosts, (network, primary, peer) => network.CutAsync(primary, peer))) { NeedsOwnEtcd = true },
         new("node-deaf", "all that is sent to the primary's host lost, what it sends arrives", scene =>
             CutAsync(scene, scene.OtherHosts, (network, primary, peer) => network.CutOneWayAsync(peer, primary))),
         new("node-mute", "all that the primary's host sends lost, what is sent to it arrives", scene =>
@@ -41,7 +45,9 @@ internal static class FaultCatalogue
         new("etcd-one", "one member of etcd lost", scene => EtcdAsync(scene, [scene.Random.Next(3)])),
         new("etcd-all", "all members of etcd lost, and back", scene => EtcdAsync(scene, [0, 1, 2])) { StopsWrites = true },
         new("standby-lost", "power cut of the synchronous standby", scene => PowerCutAsync(scene, scene.Synchronous)),
-        new("both-lost", "power cut of the primary and the synchronous standby at once", scene => PowerCutAsync(scene, scene.Primary, scene.Synchronous)) { StopsWrites = true },
+        new(
+            "both-lost", "power cut of the primary and the synchronous standby at once",
+            scene => PowerCutAsync(scene, scene.Primary, scene.Synchronous)) { StopsWrites = true },
         new("power-cut", "power cut of the primary, and of the leader of etcd with it", async scene =>
         {
             if (scene.Cluster.Layout == EtcdLayout.Shared)
@@ -60,7 +66,10 @@ internal static class FaultCatalogue
             Kill(scene, scene.Cluster.Unit("pgbouncer-app"));
             return Task.CompletedTask;
         }),
-        new("client-kill", "kill -9 of the client in the middle of a planned failover", ClientKillAsync) { LongestGap = TimeSpan.FromSeconds(30) },
+        new("client-kill", "kill -9 of the client in the middle of a planned failover", ClientKillAsync)
+        {
+            LongestGap = TimeSpan.FromSeconds(30)
+        },
         .. ServerFaults.All,
         .. SequenceFaults.All,
         .. SnapshotFaults.All,
@@ -217,7 +226,8 @@ internal static class FaultCatalogue
     {
         var log = Path.Combine(scene.Cluster.LogDirectory, "client.log");
         var offset = LogTail.Length(log);
-        using var client = await DetachedProcess.StartAsync(scene.Cluster.CommandLine("failover", "--yes", "--reason", "to be killed"), log, scene.Token);
+        using var client = await DetachedProcess.StartAsync(
+            scene.Cluster.CommandLine("failover", "--yes", "--reason", "to be killed"), log, scene.Token);
         var process = ProcessIdentity.Find(client.Id) ?? throw new InvalidOperationException("the client ended at once");
         while ((await scene.Cluster.Client.GetClusterAsync(scene.Token)).LockHolder is null)
         {

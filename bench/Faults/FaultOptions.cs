@@ -58,7 +58,8 @@ internal sealed record FaultOptions
     public bool List { get; init; }
 
     /// <summary>What of it is the cluster's.</summary>
-    public HostedClusterOptions Cluster => new() { Agent = Agent, RestartDelay = RestartDelay, DiskMegabytes = DiskMegabytes, Settings = Settings };
+    public HostedClusterOptions Cluster =>
+        new() { Agent = Agent, RestartDelay = RestartDelay, DiskMegabytes = DiskMegabytes, Settings = Settings };
 
     /// <summary>synchronous.mode of the cluster.</summary>
     public string Mode => Settings.GetValueOrDefault(ModeOption, AllModes[0]);
@@ -91,7 +92,12 @@ internal sealed record FaultOptions
                 "--local-writers" => options with { LocalWriters = (int)left.Number(0) },
                 "--synchronous" => options with { Modes = ModesOf(left.Value()) },
                 "--pace" => options with { Pace = TimeSpan.FromMilliseconds(left.Number(0)) },
-                "--etcd" => options with { Etcd = Enum.TryParse<EtcdLayout>(left.Value(), ignoreCase: true, out var layout) ? layout : throw new FormatException("--etcd is auto, shared or own") },
+                "--etcd" => options with
+                {
+                    Etcd = Enum.TryParse<EtcdLayout>(left.Value(), ignoreCase: true, out var layout)
+                        ? layout
+                        : throw new FormatException("--etcd is auto, shared or own")
+                },
                 "--restart-delay" => options with { RestartDelay = left.Number(0) },
                 "--disk" => options with { DiskMegabytes = (int)left.Number(512) },
                 "--agent" => options with { Agent = Path.GetFullPath(left.Value()) },

@@ -7,14 +7,18 @@ namespace PgCluster.Bench.Faults;
 internal static class FaultReport
 {
     private static readonly string[] Head =
-        ["fault", "mode", "rounds", "held", "lost", "writers at once", "gap s, median", "gap s, most", "client errors", "longest commit s", "sound after s"];
+        [
+            "fault", "mode", "rounds", "held", "lost", "writers at once", "gap s, median", "gap s, most", "client errors",
+            "longest commit s", "sound after s"
+        ];
 
     public static void Show(IReadOnlyList<RoundResult> results)
     {
         BenchOutput.Table(Head, Rows(results).Select(row => (IReadOnlyList<object>)[row.Fault.Name, .. row.Cells]));
         foreach (var failed in results.Where(result => result.Broken.Count > 0))
         {
-            Console.Out.WriteLine($"{failed.Fault} {failed.Round} ({failed.Mode}): {string.Join("; ", failed.Broken)}\n  logs: {failed.Logs}");
+            Console.Out.WriteLine(
+                $"{failed.Fault} {failed.Round} ({failed.Mode}): {string.Join("; ", failed.Broken)}\n  logs: {failed.Logs}");
         }
     }
 
@@ -34,10 +38,17 @@ internal static class FaultReport
     private static string Markdown(FaultOptions options, IReadOnlyList<RoundResult> results)
     {
         var text = new StringBuilder();
-        text.Append(CultureInfo.InvariantCulture, $"{options.Writers} writers and {options.LocalWriters} on the primary's own pooler, each resting {options.Pace.TotalMilliseconds:0} ms between commits; seed {options.Seed}");
-        text.Append(options.Settings.Count == 0 ? "" : "; " + string.Join(", ", options.Settings.Select(setting => $"{setting.Key} = {setting.Value}")));
-        text.Append(CultureInfo.InvariantCulture, $"; {TimeProvider.System.GetUtcNow():yyyy-MM-dd}, {Environment.ProcessorCount} cores.\n\n");
-        text.Append("| ").AppendJoin(" | ", Head).Append(" |\n|").Append(string.Concat(Head.Select((_, i) => i == 0 ? "---|" : "---:|"))).Append('\n');
+        text.Append(
+            CultureInfo.InvariantCulture,
+            $"{options.Writers} writers and {options.LocalWriters} on the primary's own pooler, "
+                + $"each resting {options.Pace.TotalMilliseconds:0} ms between commits; seed {options.Seed}");
+        text.Append(options.Settings.Count == 0
+            ? ""
+            : "; " + string.Join(", ", options.Settings.Select(setting => $"{setting.Key} = {setting.Value}")));
+        text.Append(
+            CultureInfo.InvariantCulture, $"; {TimeProvider.System.GetUtcNow():yyyy-MM-dd}, {Environment.ProcessorCount} cores.\n\n");
+        text.Append("| ").AppendJoin(" | ", Head).Append(" |\n|").Append(string.Concat(Head.Select((_, i) => i == 0 ? "---|" : "---:|")))
+            .Append('\n');
         foreach (var (fault, cells) in Rows(results))
         {
             text.Append("| ").Append(fault.What).Append(" (`").Append(fault.Name).Append("`) | ").AppendJoin(" | ", cells).Append(" |\n");
@@ -45,7 +56,8 @@ internal static class FaultReport
 
         foreach (var failed in results.Where(result => result.Broken.Count > 0))
         {
-            text.Append("\n- `").Append(failed.Fault).Append("`, ").Append(failed.Mode).Append(", round ").Append(failed.Round).Append(": ").AppendJoin("; ", failed.Broken);
+            text.Append("\n- `").Append(failed.Fault).Append("`, ").Append(failed.Mode).Append(", round ").Append(failed.Round).Append(": ")
+                .AppendJoin("; ", failed.Broken);
         }
 
         return text.Append('\n').ToString();
@@ -68,8 +80,11 @@ internal static class FaultReport
                 rounds[0].Mode,
                 Text(rounds.Count),
                 Text(rounds.Count(round => round.Broken.Count == 0)),
-                clients.Count == rounds.Count ? Text(rounds.Sum(round => round.Clients!.LostCommits + (round.LocalClients?.LostCommits ?? 0))) : "?",
-                Text(rounds.Sum(round => round.WritersAtOnce)) + (rounds.Sum(round => round.AcceptingAtOnce) is var accepting and > 0 ? $" (accepting {accepting})" : ""),
+                clients.Count == rounds.Count
+                    ? Text(rounds.Sum(round => round.Clients!.LostCommits + (round.LocalClients?.LostCommits ?? 0)))
+                    : "?",
+                Text(rounds.Sum(round => round.WritersAtOnce))
+                    + (rounds.Sum(round => round.AcceptingAtOnce) is var accepting and > 0 ? $" (accepting {accepting})" : ""),
                 Seconds(clients, client => client.WriteGapMs, samples => samples.Median),
                 Seconds(clients, client => client.WriteGapMs, samples => samples.Maximum),
                 Text(clients.Sum(client => client.ClientErrors)),

@@ -6,7 +6,9 @@ using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Bench.Faults;
 
-/// <summary>Does one fault after the other to a cluster under load and checks the invariants after each. A cluster that broke one is replaced.</summary>
+/// <summary>
+/// Does one fault after the other to a cluster under load and checks the invariants after each. A cluster that broke one is replaced.
+/// </summary>
 /// <param name="results">Gets the result of each round.</param>
 internal sealed class FaultRunner(HostNetwork network, FaultOptions options, List<RoundResult> results) : IAsyncDisposable
 {
@@ -47,14 +49,16 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
             return;
         }
 
-        BenchOutput.Progress($"bringing a cluster up, etcd on {(layout == EtcdLayout.Own ? "three hosts of its own" : "the database hosts")}");
+        BenchOutput.Progress(
+            $"bringing a cluster up, etcd on {(layout == EtcdLayout.Own ? "three hosts of its own" : "the database hosts")}");
         _cluster = new HostCluster(network, layout, options.Cluster with { Archives = archives });
         await _cluster.StartAsync(cancellationToken);
         var (roles, amiss, _) = await _cluster.WaitUntilSoundAsync(BringUpBudget, cancellationToken);
         if (roles is null)
         {
             var logs = _cluster.CopyLogs(options.Keep, "bring-up", _cluster.ConfigFile);
-            throw new TimeoutException($"the cluster did not come up within {BringUpBudget.TotalSeconds} s: {amiss}\nits logs are in {logs}");
+            throw new TimeoutException(
+                $"the cluster did not come up within {BringUpBudget.TotalSeconds} s: {amiss}\nits logs are in {logs}");
         }
 
         _sampler = new WriterSampler(_cluster.DatabaseHosts);
@@ -64,7 +68,15 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
         HostCluster cluster, Fault fault, int round, Random random, TimeSpan hold, List<string> events, CancellationToken cancellationToken)
     {
         var broken = new List<string>();
-        var result = new RoundResult { Fault = fault.Name, Mode = options.Mode, Round = round, Etcd = cluster.Layout.ToString().ToLowerInvariant(), HoldSeconds = hold.TotalSeconds, Broken = broken };
+        var result = new RoundResult
+        {
+            Fault = fault.Name,
+            Mode = options.Mode,
+            Round = round,
+            Etcd = cluster.Layout.ToString().ToLowerInvariant(),
+            HoldSeconds = hold.TotalSeconds,
+            Broken = broken
+        };
         var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(options.Deadline, cancellationToken);
         if (roles is null)
         {
@@ -96,7 +108,9 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
 
         var healedAt = Stopwatch.GetTimestamp();
         var (after, still, soundAt) = await cluster.WaitUntilSoundAsync(options.Deadline, cancellationToken);
-        Say(after is null ? $"not sound: {still}" : $"sound: primary {after.Primary}, synchronous {after.Synchronous}, timeline {after.Timeline}");
+        Say(after is null
+            ? $"not sound: {still}"
+            : $"sound: primary {after.Primary}, synchronous {after.Synchronous}, timeline {after.Timeline}");
         if (after is null)
         {
             broken.Add(string.Create(CultureInfo.InvariantCulture, $"not sound within {options.Deadline.TotalSeconds:0} s: {still}"));
@@ -114,12 +128,15 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
 
         broken.AddRange(scene.Broken);
         var overlaps = _sampler.Acknowledged;
-        broken.AddRange(overlaps.Select(o => $"two writers at once: {o.First} on timeline {o.FirstTimeline} and {o.Second} on timeline {o.SecondTimeline}"));
+        broken.AddRange(overlaps.Select(
+            o => $"two writers at once: {o.First} on timeline {o.FirstTimeline} and {o.Second} on timeline {o.SecondTimeline}"));
         return result with
         {
             Clients = clients,
             LocalClients = localClients,
-            SoundAfterSeconds = after is null || scene.HarmedAt == 0 ? null : Stopwatch.GetElapsedTime(scene.HarmedAt, soundAt).TotalSeconds,
+            SoundAfterSeconds = after is null || scene.HarmedAt == 0
+                ? null
+                : Stopwatch.GetElapsedTime(scene.HarmedAt, soundAt).TotalSeconds,
             SoundAfterHealSeconds = after is null ? null : Stopwatch.GetElapsedTime(healedAt, soundAt).TotalSeconds,
             WritersAtOnce = overlaps.Count,
             AcceptingAtOnce = _sampler.Accepted.Count - acceptedBefore,
@@ -127,7 +144,8 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
             PrimaryAfter = after?.Primary,
         };
 
-        void Say(string text) => events.Add(string.Create(CultureInfo.InvariantCulture, $"{TimeProvider.System.GetUtcNow():HH:mm:ss.fff} {text}"));
+        void Say(string text) =>
+            events.Add(string.Create(CultureInfo.InvariantCulture, $"{TimeProvider.System.GetUtcNow():HH:mm:ss.fff} {text}"));
     }
 
     /// <summary>Null when there are no writers, or they could not start.</summary>
@@ -182,7 +200,8 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
         var limit = fault.LongestGap + (fault.StopsWrites ? hold : TimeSpan.Zero);
         if (clients?.WriteGapMs > limit.TotalMilliseconds)
         {
-            broken.Add(string.Create(CultureInfo.InvariantCulture, $"no write for {clients.WriteGapMs / 1000:0.0} s, of {limit.TotalSeconds:0} s at most"));
+            broken.Add(string.Create(
+                CultureInfo.InvariantCulture, $"no write for {clients.WriteGapMs / 1000:0.0} s, of {limit.TotalSeconds:0} s at most"));
         }
 
         if (_sampler!.Writes.Values.Sum() == 0)
@@ -208,10 +227,14 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
 
     private string Keep(HostCluster cluster, Fault fault, int round, RoundResult result, List<string> events)
     {
-        var directory = cluster.CopyLogs(options.Keep, string.Create(CultureInfo.InvariantCulture, $"{fault.Name}-{options.Mode}-{round}"), cluster.ConfigFile);
+        var directory = cluster.CopyLogs(
+            options.Keep, string.Create(CultureInfo.InvariantCulture, $"{fault.Name}-{options.Mode}-{round}"), cluster.ConfigFile);
         File.WriteAllLines(
             Path.Combine(directory, "round.txt"),
-            [$"seed {options.Seed}", .. result.Broken, "", .. events, "", .. _sampler!.Writes.Select(w => $"{w.Key} acknowledged {w.Value} writes to the sampler")]);
+            [
+                $"seed {options.Seed}", .. result.Broken, "", .. events, "",
+                .. _sampler!.Writes.Select(w => $"{w.Key} acknowledged {w.Value} writes to the sampler")
+            ]);
         return directory;
     }
 }

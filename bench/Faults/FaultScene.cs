@@ -5,7 +5,8 @@ using PgCluster.Playground.Hosts;
 namespace PgCluster.Bench.Faults;
 
 /// <summary>What a fault is done to.</summary>
-internal sealed class FaultScene(HostCluster cluster, SoundRoles roles, Random random, TimeSpan hold, Action<string> say, CancellationToken cancellationToken)
+internal sealed class FaultScene(
+    HostCluster cluster, SoundRoles roles, Random random, TimeSpan hold, Action<string> say, CancellationToken cancellationToken)
 {
     private readonly List<string> _broken = [];
 
@@ -80,5 +81,6 @@ internal sealed class FaultScene(HostCluster cluster, SoundRoles roles, Random r
     public Task HoldAsync() => Task.Delay(hold, cancellationToken);
 
     /// <summary>Waits for a time that only chance knows.</summary>
-    public Task AnyMomentAsync(double mostSeconds) => Task.Delay(TimeSpan.FromSeconds(random.NextDouble() * mostSeconds), cancellationToken);
+    public Task AnyMomentAsync(double mostSeconds) =>
+        Task.Delay(TimeSpan.FromSeconds(random.NextDouble() * mostSeconds), cancellationToken);
 }

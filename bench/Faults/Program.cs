@@ -5,8 +5,9 @@ using PgCluster.Bench.Faults;
 using PgCluster.Bench.Hosts;
 using PgCluster.Playground.Hosts;
 
-// Faults, one after the other, on a cluster whose hosts are namespaces of this machine, under writers: what the clients saw, whether anything that was
-// acknowledged is gone, whether two nodes ever took writes at once, and how long until the cluster was whole again by itself.
+// Faults, one after the other, on a cluster whose hosts are namespaces of this machine, under writers: what the clients saw, whether
+// anything that was acknowledged is gone, whether two nodes ever took writes at once, and how long until the cluster was whole again by
+// itself.
 HubProcess.Enter();
 FaultOptions options;
 Fault[] faults;
@@ -15,7 +16,10 @@ try
     options = FaultOptions.Parse(args);
     faults = options.Faults is ["all"]
         ? [.. FaultCatalogue.All]
-        : [.. options.Faults.Select(name => FaultCatalogue.All.Append(FaultCatalogue.Proof).FirstOrDefault(fault => fault.Name == name) ?? throw new FormatException($"no fault is named {name}"))];
+        : [
+            .. options.Faults.Select(name => FaultCatalogue.All.Append(FaultCatalogue.Proof).FirstOrDefault(fault => fault.Name == name)
+                ?? throw new FormatException($"no fault is named {name}"))
+        ];
     if (options.Etcd == EtcdLayout.Shared)
     {
         faults = [.. faults.Where(fault => !fault.NeedsOwnEtcd)];
@@ -29,7 +33,9 @@ catch (FormatException e)
 
 if (options.List)
 {
-    BenchOutput.Table(["fault", "what", "etcd"], faults.Select(fault => (IReadOnlyList<object>)[fault.Name, fault.What, fault.NeedsOwnEtcd ? "own hosts" : "any"]));
+    BenchOutput.Table(
+        ["fault", "what", "etcd"],
+        faults.Select(fault => (IReadOnlyList<object>)[fault.Name, fault.What, fault.NeedsOwnEtcd ? "own hosts" : "any"]));
     return 0;
 }
 
@@ -106,9 +112,13 @@ async Task RunAsync(FaultRunner runner, Fault fault, int round, Random chance, T
 {
     var result = await runner.RunAsync(fault, round, chance, hold, cancellationToken);
     BenchOutput.Progress(FormattableString.Invariant(
-        $"{fault.Name} {round} ({result.Mode}): {(result.Broken.Count == 0 ? "held" : "BROKE: " + string.Join("; ", result.Broken))}; gap {result.Clients?.WriteGapMs ?? double.NaN:0} ms, {result.Clients?.ClientErrors} errors, {result.Clients?.Commits} commits, sound after {result.SoundAfterSeconds ?? double.NaN:0.0} s ({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after it was healed)")
+        $"{fault.Name} {round} ({result.Mode}): {(result.Broken.Count == 0 ? "held" : "BROKE: " + string.Join("; ", result.Broken))}; ")
+        + FormattableString.Invariant($"gap {result.Clients?.WriteGapMs ?? double.NaN:0} ms, {result.Clients?.ClientErrors} errors, ")
+        + FormattableString.Invariant($"{result.Clients?.Commits} commits, sound after {result.SoundAfterSeconds ?? double.NaN:0.0} s ")
+        + FormattableString.Invariant($"({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after it was healed)")
         + (result.Clients?.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : ""));
 }
 
 // The same in every run, unlike string's own.
-static int HashCode(int seed, string name, int round) => name.Aggregate((seed * 31) + round, (hash, letter) => unchecked((hash * 31) + letter));
+static int HashCode(int seed, string name, int round) =>
+    name.Aggregate((seed * 31) + round, (hash, letter) => unchecked((hash * 31) + letter));

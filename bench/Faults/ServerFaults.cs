@@ -123,7 +123,10 @@ internal static class ServerFaults
 
     /// <summary>The PostgreSQL processes of a host whose title contains a text.</summary>
     private static List<ProcessIdentity> Postgres(NamespaceHost host, string title) =>
-        [.. host.Processes.Where(p => ProcessStat.Read(p.Pid)?.Command == "postgres" && TitleOf(p).Contains(title, StringComparison.Ordinal))];
+        [
+            .. host.Processes.Where(
+                p => ProcessStat.Read(p.Pid)?.Command == "postgres" && TitleOf(p).Contains(title, StringComparison.Ordinal))
+        ];
 
     private static string TitleOf(ProcessIdentity process)
     {

@@ -1,9 +1,10 @@
 namespace PgCluster.Bench.Faults;
 
 /// <summary>
-/// Which nodes took writes when, seen by somebody who writes to each of them directly. A write that was answered happened somewhere between its sending and
-/// its answer; a node that took two on one timeline reigned at least from the answer of the first until the sending of the last, so two nodes whose
-/// reigns share a moment under that reading were writers at the same time for certain. Safe for any number of threads.
+/// Which nodes took writes when, seen by somebody who writes to each of them directly. A write that was answered happened somewhere between
+/// its sending and its answer; a node that took two on one timeline reigned at least from the answer of the first until the sending of the
+/// last, so two nodes whose reigns share a moment under that reading were writers at the same time for certain. Safe for any number of
+/// threads.
 /// </summary>
 internal sealed class WriterReigns
 {
@@ -53,5 +54,7 @@ internal sealed class WriterReigns
 /// <param name="Second">The other node.</param>
 /// <param name="SecondTimeline">The timeline that one wrote on.</param>
 /// <param name="From">From when on that is certain, as a timestamp of the observer's clock.</param>
-/// <param name="Until">Until when it is certain; before <paramref name="From"/> when a single write of one fell between two of the other.</param>
+/// <param name="Until">
+/// Until when it is certain; before <paramref name="From"/> when a single write of one fell between two of the other.
+/// </param>
 internal sealed record WriterOverlap(string First, int FirstTimeline, string Second, int SecondTimeline, long From, long Until);

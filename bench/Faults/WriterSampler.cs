@@ -84,8 +84,10 @@ internal sealed class WriterSampler : IAsyncDisposable
         var sentAt = Stopwatch.GetTimestamp();
         await using var transaction = await connection.BeginTransactionAsync(_stop.Token);
         await using var command = new NpgsqlCommand(
-            "insert into fault_probe values (clock_timestamp()) returning substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8)", connection, transaction);
-        var timeline = int.Parse((string)(await command.ExecuteScalarAsync(_stop.Token))!, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+            "insert into fault_probe values (clock_timestamp()) returning substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8)",
+            connection, transaction);
+        var timeline = int.Parse(
+            (string)(await command.ExecuteScalarAsync(_stop.Token))!, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
         var committedAt = Stopwatch.GetTimestamp();
         _accepting.Note(node, timeline, sentAt, committedAt);
         await transaction.CommitAsync(_stop.Token);

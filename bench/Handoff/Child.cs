@@ -3,7 +3,9 @@ using System.Globalization;
 
 namespace PgCluster.Bench.Handoff;
 
-/// <summary>A process of this program's own that measures one takeover, says how long it took, and lives on until it is told to end.</summary>
+/// <summary>
+/// A process of this program's own that measures one takeover, says how long it took, and lives on until it is told to end.
+/// </summary>
 internal sealed class Child : IAsyncDisposable
 {
     private static readonly TimeSpan Budget = TimeSpan.FromMinutes(1);
@@ -13,7 +15,8 @@ internal sealed class Child : IAsyncDisposable
     private Child(Process process) => _process = process;
 
     public static Child Start(params string[] arguments) =>
-        new(Process.Start(new ProcessStartInfo("dotnet", [Path.Combine(AppContext.BaseDirectory, "PgCluster.Bench.Handoff.dll"), .. arguments])
+        new(Process.Start(new ProcessStartInfo(
+            "dotnet", [Path.Combine(AppContext.BaseDirectory, "PgCluster.Bench.Handoff.dll"), .. arguments])
         {
             RedirectStandardInput = true, RedirectStandardOutput = true,
         }) ?? throw new InvalidOperationException("dotnet did not start"));

@@ -4,7 +4,9 @@ using PgCluster.Handoff.Linux;
 
 namespace PgCluster.Bench.Handoff;
 
-/// <summary>The least: descriptors one after the other, each with one byte, then a byte each way. No lock, no names, no state, no messages.</summary>
+/// <summary>
+/// The least: descriptors one after the other, each with one byte, then a byte each way. No lock, no names, no state, no messages.
+/// </summary>
 internal sealed class Floor : IDisposable
 {
     public const string Name = "floor";

@@ -3,8 +3,9 @@ using System.Globalization;
 using PgCluster.Bench;
 using PgCluster.Bench.Handoff;
 
-// How long a takeover takes in a new process, from the lock until it is ready, beside the least that any takeover has to do: the same number of descriptors
-// over a Unix socket, and a byte each way. Every sample is a process of its own, as in an upgrade: what it runs, it runs for the first time.
+// How long a takeover takes in a new process, from the lock until it is ready, beside the least that any takeover has to do: the same
+// number of descriptors over a Unix socket, and a byte each way. Every sample is a process of its own, as in an upgrade: what it runs, it
+// runs for the first time.
 if (args is [Successor.Name, var directory, var id, var listeners])
 {
     return await Successor.RunAsync(directory, id, int.Parse(listeners, CultureInfo.InvariantCulture));
@@ -44,16 +45,25 @@ if (arguments.Json)
     {
         bench = "handoff",
         machine = BenchOutput.Machine(),
-        cases = rows.Select(r => new { listeners = r.Count, ours = r.Ours.ToJson(), floor = r.Floor.ToJson(), ratio = Samples.Round(r.Ours.Median / r.Floor.Median), allowed_ms = AllowedMs }),
+        cases = rows.Select(r => new
+        {
+            listeners = r.Count,
+            ours = r.Ours.ToJson(),
+            floor = r.Floor.ToJson(),
+            ratio = Samples.Round(r.Ours.Median / r.Floor.Median),
+            allowed_ms = AllowedMs
+        }),
     });
 }
 else
 {
-    Console.Out.WriteLine(FormattableString.Invariant($"From the lock until ready (median at most {AllowedMs:0} ms); {BenchOutput.MachineText()}\n"));
+    Console.Out.WriteLine(
+        FormattableString.Invariant($"From the lock until ready (median at most {AllowedMs:0} ms); {BenchOutput.MachineText()}\n"));
     foreach (var row in rows)
     {
         BenchOutput.Table(row.Ours, row.Floor);
-        Console.Out.WriteLine(FormattableString.Invariant($"{row.Count} listeners; ratio of the medians: {row.Ours.Median / row.Floor.Median:0.0}\n"));
+        Console.Out.WriteLine(
+            FormattableString.Invariant($"{row.Count} listeners; ratio of the medians: {row.Ours.Median / row.Floor.Median:0.0}\n"));
     }
 }
 

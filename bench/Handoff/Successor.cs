@@ -17,7 +17,8 @@ internal static class Successor
         await using var handoff = await ProcessHandoff.StartAsync(new HandoffOptions { Directory = directory, Id = id, Logger = clock });
         for (var i = 0; i < listeners; i++)
         {
-            _ = handoff.Descriptors.Listen(string.Create(CultureInfo.InvariantCulture, $"listener-{i}"), new IPEndPoint(IPAddress.Loopback, 0));
+            _ = handoff.Descriptors.Listen(
+                string.Create(CultureInfo.InvariantCulture, $"listener-{i}"), new IPEndPoint(IPAddress.Loopback, 0));
         }
 
         await handoff.ReadyAsync();
@@ -35,7 +36,8 @@ internal static class Successor
 
         public bool IsEnabled(LogLevel logLevel) => true;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        public void Log<TState>(
+            LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
             if (eventId.Name == "LockTaken")
             {

@@ -10,7 +10,9 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Bench.Observation;
 
-/// <summary>Agents without a server beneath them, served as the agent's own are; each answers at once with the report of a healthy standby.</summary>
+/// <summary>
+/// Agents without a server beneath them, served as the agent's own are; each answers at once with the report of a healthy standby.
+/// </summary>
 internal sealed class FakeAgents : IAsyncDisposable
 {
     private readonly WebApplication _app;
@@ -53,13 +55,16 @@ internal sealed class FakeAgents : IAsyncDisposable
 
     /// <summary>What the agent at a port says; its node has the port in its name.</summary>
     private static string Report(int port) => new NodeReport(
-        $"pg{port}", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Evidence = new string('x', 500) }, "bench", TimeProvider.System.GetUtcNow()).ToJson();
+        $"pg{port}", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Evidence = new string('x', 500) }, "bench",
+        TimeProvider.System.GetUtcNow())
+        .ToJson();
 
     private sealed class Agent : NodeAgent.NodeAgentBase
     {
         private readonly ConcurrentDictionary<int, string> _reports = [];
 
         public override Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context) =>
-            Task.FromResult(new GetStatusResponse { StatusJson = _reports.GetOrAdd(context.GetHttpContext().Connection.LocalPort, Report) });
+            Task.FromResult(
+                new GetStatusResponse { StatusJson = _reports.GetOrAdd(context.GetHttpContext().Connection.LocalPort, Report) });
     }
 }

@@ -14,8 +14,8 @@ using PgCluster.Playground;
 using PgCluster.Protos.V1;
 using PgCluster.Tests.Integration.Fixtures;
 
-// How fast a cluster is seen: Get-PgClusterNode, the same with a dead host among twenty, Watch-PgPrimary, and one gRPC call; each beside a floor of the
-// same run.
+// How fast a cluster is seen: Get-PgClusterNode, the same with a dead host among twenty, Watch-PgPrimary, and one gRPC call; each beside a
+// floor of the same run.
 var arguments = BenchArguments.Parse(args, ("samples", 300, 10), ("calls", 3000, 10));
 if (arguments is null)
 {
@@ -59,7 +59,8 @@ try
         Console.Out.WriteLine("Get-PgClusterNode, three nodes, warm (median at most 50 ms)\n");
         BenchOutput.Table(nodes, nodesFloor);
         Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {Ratio(nodes, nodesFloor):0.00}\n"));
-        Console.Out.WriteLine(FormattableString.Invariant($"Get-PgClusterNode, twenty nodes, one accepts connections and never answers (timeout {timeout.TotalMilliseconds:0} ms)\n"));
+        Console.Out.WriteLine(FormattableString.Invariant(
+            $"Get-PgClusterNode, twenty nodes, one accepts connections and never answers (timeout {timeout.TotalMilliseconds:0} ms)\n"));
         BenchOutput.Table(dead, alive);
         Console.Out.WriteLine("Watch-PgPrimary, from the write's start to the emission (median at most 50 ms)\n");
         BenchOutput.Table(watch, watchFloor);
@@ -90,7 +91,8 @@ finally
 static double Ratio(Samples ours, Samples floor) => Samples.Round(ours.Median / floor.Median);
 
 // Two things by turns, the first tenth thrown away: a warm path is what is asked for.
-async Task<(Samples Ours, Samples Floor)> ByTurnsAsync(int count, string unit, Func<Task> ours, string oursName, Func<Task> floor, string floorName)
+async Task<(Samples Ours, Samples Floor)> ByTurnsAsync(
+    int count, string unit, Func<Task> ours, string oursName, Func<Task> floor, string floorName)
 {
     var scale = unit == "us" ? 1000 : 1;
     List<double> oursMs = [];
@@ -217,7 +219,8 @@ async Task<(Samples Ours, Samples Floor)> WatchAsync(PlaygroundInfo playground, 
 
             foreach (var change in response.Events)
             {
-                seenRaw[int.Parse(change.Kv.Value.ToStringUtf8().Split(':')[1], System.Globalization.CultureInfo.InvariantCulture) - 1].SetResult(now);
+                seenRaw[int.Parse(change.Kv.Value.ToStringUtf8().Split(':')[1], System.Globalization.CultureInfo.InvariantCulture) - 1]
+                    .SetResult(now);
             }
         },
         over.Token);
@@ -248,7 +251,8 @@ async Task<(Samples Ours, Samples Floor)> WatchAsync(PlaygroundInfo playground, 
 
 static NodeConfig Node(string name, int agentPort) => new()
 {
-    Name = name, Host = "127.0.0.1", Port = agentPort, Agent = new HostPort("127.0.0.1", agentPort), Http = new HostPort("127.0.0.1", agentPort),
+    Name = name, Host = "127.0.0.1", Port = agentPort, Agent = new HostPort("127.0.0.1", agentPort),
+    Http = new HostPort("127.0.0.1", agentPort),
 };
 
 static ClusterConfig Config(PlaygroundInfo playground, string name, IReadOnlyList<NodeConfig> nodes) => new()

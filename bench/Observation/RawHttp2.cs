@@ -6,12 +6,13 @@ using Google.Protobuf;
 namespace PgCluster.Bench.Observation;
 
 /// <summary>
-/// HTTP/2 requests with gRPC's bytes in them and none of its rules: no deadline, no status, no cancellation that reaches the server, no message types.
-/// The floor that the gRPC layer is compared with.
+/// HTTP/2 requests with gRPC's bytes in them and none of its rules: no deadline, no status, no cancellation that reaches the server, no
+/// message types. The floor that the gRPC layer is compared with.
 /// </summary>
 internal sealed class RawHttp2 : IDisposable
 {
-    private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false, UseCookies = false, ActivityHeadersPropagator = null });
+    private readonly HttpClient _client = new(
+        new SocketsHttpHandler { UseProxy = false, UseCookies = false, ActivityHeadersPropagator = null });
 
     /// <summary>A message with its five bytes before it.</summary>
     public static byte[] Frame(IMessage message)
@@ -25,14 +26,16 @@ internal sealed class RawHttp2 : IDisposable
     /// <summary>Sends one frame and returns the bytes of the answer.</summary>
     public async Task<byte[]> AskAsync(Uri address, byte[] frame, CancellationToken cancellationToken)
     {
-        using var response = await _client.SendAsync(Request(address, new ByteArrayContent(frame)), HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+        using var response = await _client.SendAsync(
+            Request(address, new ByteArrayContent(frame)), HttpCompletionOption.ResponseHeadersRead, cancellationToken);
         return await response.Content.ReadAsByteArrayAsync(cancellationToken);
     }
 
     /// <summary>Sends one frame, leaves the request open, and tells of each frame of the answer until cancelled.</summary>
     public async Task StreamAsync(Uri address, byte[] frame, Action<ReadOnlyMemory<byte>> onFrame, CancellationToken cancellationToken)
     {
-        using var response = await _client.SendAsync(Request(address, new OpenContent(frame, cancellationToken)), HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+        using var response = await _client.SendAsync(
+            Request(address, new OpenContent(frame, cancellationToken)), HttpCompletionOption.ResponseHeadersRead, cancellationToken);
         await using var stream = await response.Content.ReadAsStreamAsync(cancellationToken);
         var buffer = new byte[64 * 1024];
         while (true)
@@ -49,7 +52,12 @@ internal sealed class RawHttp2 : IDisposable
     private static HttpRequestMessage Request(Uri address, HttpContent content)
     {
         content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
-        var request = new HttpRequestMessage(HttpMethod.Post, address) { Version = HttpVersion.Version20, VersionPolicy = HttpVersionPolicy.RequestVersionExact, Content = content };
+        var request = new HttpRequestMessage(HttpMethod.Post, address)
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = content
+        };
         request.Headers.TE.ParseAdd("trailers");
         return request;
     }

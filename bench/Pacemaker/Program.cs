@@ -6,8 +6,8 @@ using PgCluster.Playground.Hosts;
 using PgCluster.Playground.Pacemaker;
 using PgCluster.Tests.Integration.Fixtures;
 
-// The clients' write gap of a planned failover under Pacemaker, ours beside the floor: crm_resource --move by hand on the same cluster, whose agents and proxies lead the poolers to the new
-// primary then too. Rounds alternate; after each everything is as before it.
+// The clients' write gap of a planned failover under Pacemaker, ours beside the floor: crm_resource --move by hand on the same cluster,
+// whose agents and proxies lead the poolers to the new primary then too. Rounds alternate; after each everything is as before it.
 var arguments = BenchArguments.Parse(args, ("rounds", 5, 1), ("writers", 16, 1));
 if (arguments is null)
 {
@@ -27,7 +27,8 @@ try
 
     // As docs/pacemaker.md has it for a busy machine: a slow move is to be measured, not taken back.
     var settings = new Dictionary<string, string> { ["failover.migrate_timeout"] = "40s", ["failover.pause_expiry"] = "50s" };
-    var hosts = new PacemakerHosts(network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path, Settings = settings });
+    var hosts = new PacemakerHosts(
+        network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path, Settings = settings });
     await hosts.StartAsync(null, token);
     await using var cluster = ClusterConnection.Open(hosts.ConfigFile);
     for (var i = 0; i < arguments["rounds"]; i++)
@@ -37,7 +38,8 @@ try
             var roles = await hosts.WaitUntilSoundAsync(patience, token);
             var (old, next) = (roles.Primary!.Node.Name, roles.Synchronous!.Node.Name);
             await UntilAsync(async () => ((await cluster.PrepareAsync(new FailoverRequest(), token)).Plan).Steps.Count > 0);
-            await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = hosts.ClientUri, Writers = arguments["writers"] }, token);
+            await using var meter = await WriteGapMeter.StartAsync(
+                new WriteGapOptions { Uri = hosts.ClientUri, Writers = arguments["writers"] }, token);
             await Task.Delay(TimeSpan.FromSeconds(2), token);
             var operation = isOurs ? await MoveOursAsync(cluster) : await MoveByHandAsync(hosts, old, next);
             await Task.Delay(TimeSpan.FromSeconds(1), token);
@@ -48,7 +50,9 @@ try
             }
 
             rounds.Add(new Round(isOurs, report, operation));
-            BenchOutput.Progress($"round {i + 1} {(isOurs ? "ours " : "floor")} {old} -> {next}: gap {report.WriteGapMs:0} ms, {report.Commits} commits, {report.ClientErrors} errors, {report.LostCommits} lost, {report.DoubledCommits} doubled");
+            BenchOutput.Progress(
+                $"round {i + 1} {(isOurs ? "ours " : "floor")} {old} -> {next}: gap {report.WriteGapMs:0} ms, {report.Commits} commits, "
+                    + $"{report.ClientErrors} errors, {report.LostCommits} lost, {report.DoubledCommits} doubled");
         }
     }
 }
@@ -67,7 +71,8 @@ var floorErrors = rounds.Where(r => !r.IsOurs).Sum(r => r.Report.ClientErrors);
 var ours = rounds.Where(r => r.IsOurs).ToList();
 var harm = ours.Sum(r => r.Report.ClientErrors + r.Report.LostCommits + r.Report.DoubledCommits);
 var ratio = ourGaps.Median / floorGaps.Median;
-var steps = ours.SelectMany(r => r.Operation!.Steps.Where(s => s.Phase == StepPhase.Run)).GroupBy(s => s.Name).Select(s => new Samples(s.Key, "ms", [.. s.Select(x => x.ElapsedSeconds * 1000)])).ToArray();
+var steps = ours.SelectMany(r => r.Operation!.Steps.Where(s => s.Phase == StepPhase.Run)).GroupBy(s => s.Name)
+    .Select(s => new Samples(s.Key, "ms", [.. s.Select(x => x.ElapsedSeconds * 1000)])).ToArray();
 if (arguments.Json)
 {
     BenchOutput.Object(new
@@ -89,7 +94,8 @@ else
 {
     Console.Out.WriteLine($"Write gap of a planned failover under Pacemaker, {arguments["writers"]} writers; {machine}\n");
     BenchOutput.Table(floorGaps, ourGaps);
-    Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {ratio:0.00}; client errors: {floorErrors} by hand, {ours.Sum(r => r.Report.ClientErrors)} ours\n"));
+    Console.Out.WriteLine(FormattableString.Invariant(
+        $"ratio of the medians: {ratio:0.00}; client errors: {floorErrors} by hand, {ours.Sum(r => r.Report.ClientErrors)} ours\n"));
     BenchOutput.Table(steps);
 }
 

@@ -70,16 +70,26 @@ if (arguments.Json)
         bench = "roles",
         machine = BenchOutput.Machine(),
         members = spares.Length,
-        cases = rows.Select(r => new { r.Name, r.Changes, ours = r.Ours.ToJson(), floor = r.Floor.ToJson(), ratio = Samples.Round(r.Ours.Median / r.Floor.Median), allowed_ms = AllowedMs }),
+        cases = rows.Select(r => new
+        {
+            r.Name,
+            r.Changes,
+            ours = r.Ours.ToJson(),
+            floor = r.Floor.ToJson(),
+            ratio = Samples.Round(r.Ours.Median / r.Floor.Median),
+            allowed_ms = AllowedMs
+        }),
     });
 }
 else
 {
-    Console.Out.WriteLine(FormattableString.Invariant($"The plan of {spares.Length} members (median at most {AllowedMs:0} ms); {BenchOutput.MachineText()}\n"));
+    Console.Out.WriteLine(FormattableString.Invariant(
+        $"The plan of {spares.Length} members (median at most {AllowedMs:0} ms); {BenchOutput.MachineText()}\n"));
     foreach (var row in rows)
     {
         BenchOutput.Table(row.Ours, row.Floor);
-        Console.Out.WriteLine(FormattableString.Invariant($"{row.Changes} changes; ratio of the medians: {row.Ours.Median / row.Floor.Median:0.0}\n"));
+        Console.Out.WriteLine(
+            FormattableString.Invariant($"{row.Changes} changes; ratio of the medians: {row.Ours.Median / row.Floor.Median:0.0}\n"));
     }
 }
 
@@ -87,4 +97,5 @@ return rows.All(r => r.Ours.Median <= AllowedMs) ? 0 : 3;
 
 static RoleMember[] After(RoleMember[] members, RolePlan plan) => [.. members.Zip(plan.Members, (m, v) => m with { Role = v.After })];
 
-static int Sort(RoleMember[] members) => members.OrderBy(m => new RankingKey(m.Name, m.FailureDomain, m.Weight), NodePreference.Spreading()).ToArray().Length;
+static int Sort(RoleMember[] members) =>
+    members.OrderBy(m => new RankingKey(m.Name, m.FailureDomain, m.Weight), NodePreference.Spreading()).ToArray().Length;

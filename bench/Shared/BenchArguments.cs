@@ -35,7 +35,8 @@ internal sealed class BenchArguments
             if (option.Name is null || ++i == arguments.Length
                 || !int.TryParse(arguments[i], NumberStyles.None, CultureInfo.InvariantCulture, out var value) || value < option.Least)
             {
-                Console.Error.WriteLine($"usage: [--json] {string.Join(' ', known.Select(k => $"[--{k.Name} N (default {k.Default}, at least {k.Least})]"))}");
+                Console.Error.WriteLine(
+                    $"usage: [--json] {string.Join(' ', known.Select(k => $"[--{k.Name} N (default {k.Default}, at least {k.Least})]"))}");
                 return null;
             }
 

@@ -3,10 +3,13 @@ using System.Text.Json;
 
 namespace PgCluster.Bench;
 
-/// <summary>Tables for people on standard output, or one JSON object in their place; what happens meanwhile goes to standard error.</summary>
+/// <summary>
+/// Tables for people on standard output, or one JSON object in their place; what happens meanwhile goes to standard error.
+/// </summary>
 internal static class BenchOutput
 {
-    private static readonly JsonSerializerOptions Json = new() { WriteIndented = true, PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower };
+    private static readonly JsonSerializerOptions Json =
+        new() { WriteIndented = true, PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower };
 
     public static void Progress(string text) => Console.Error.WriteLine(text);
 
@@ -41,7 +44,8 @@ internal static class BenchOutput
     /// <summary>The same for people.</summary>
     public static string MachineText() => string.Create(
         CultureInfo.InvariantCulture,
-        $"{TimeProvider.System.GetUtcNow():yyyy-MM-dd}, {Environment.ProcessorCount} cores, load {(File.Exists("/proc/loadavg") ? File.ReadAllText("/proc/loadavg").Split(' ')[0] : "not known")} when it began");
+        $"{TimeProvider.System.GetUtcNow():yyyy-MM-dd}, {Environment.ProcessorCount} cores, "
+            + $"load {(File.Exists("/proc/loadavg") ? File.ReadAllText("/proc/loadavg").Split(' ')[0] : "not known")} when it began");
 
     private static string Text(object cell) => cell switch
     {

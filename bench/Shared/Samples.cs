@@ -21,7 +21,16 @@ internal sealed record Samples(string Name, string Unit, IReadOnlyList<double> V
     }
 
     /// <summary>As it stands in the JSON object.</summary>
-    public object ToJson() => new { median = Round(Median), p99 = Round(P99), min = Round(Minimum), max = Round(Maximum), unit = Unit, samples = Values.Select(Round) };
+    public object ToJson() =>
+        new
+        {
+            median = Round(Median),
+            p99 = Round(P99),
+            min = Round(Minimum),
+            max = Round(Maximum),
+            unit = Unit,
+            samples = Values.Select(Round)
+        };
 
     public static double Round(double value) => Math.Round(value, 3);
 }

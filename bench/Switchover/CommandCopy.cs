@@ -13,11 +13,15 @@ internal sealed record CommandCopy(Dictionary<string, double> StepSeconds, doubl
     public static async Task<CommandCopy> RunAsync(string source, string target, CancellationToken cancellationToken)
     {
         string[] arguments = ["switchover", "start", "--source", source, "--target", target, "--yes", "--json"];
-        using var process = Process.Start(new ProcessStartInfo(TestAgent.Path, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
+        using var process = Process.Start(
+            new ProcessStartInfo(TestAgent.Path, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
         await using var kill = cancellationToken.Register(process.Kill);
-        var said = Task.WhenAll(process.StandardOutput.ReadToEndAsync(cancellationToken), process.StandardError.ReadToEndAsync(cancellationToken));
+        var said = Task.WhenAll(
+            process.StandardOutput.ReadToEndAsync(cancellationToken), process.StandardError.ReadToEndAsync(cancellationToken));
         var peak = await PeakBytesAsync(process, cancellationToken);
-        using var json = process.ExitCode == 0 ? JsonDocument.Parse((await said)[0]) : throw new InvalidOperationException(string.Concat(await said));
+        using var json = process.ExitCode == 0
+            ? JsonDocument.Parse((await said)[0])
+            : throw new InvalidOperationException(string.Concat(await said));
         var seconds = json.RootElement.GetProperty("report").GetProperty("steps").EnumerateArray()
             .ToLookup(step => step.GetProperty("name").GetString(), step => step.GetProperty("elapsed_seconds").GetDouble());
         return new(Steps.ToDictionary(name => name, name => seconds[name].Single()), peak / 1e6);

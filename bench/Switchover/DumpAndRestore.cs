@@ -8,7 +8,8 @@ namespace PgCluster.Bench.Switchover;
 internal static class DumpAndRestore
 {
     /// <summary>Moves a database; returns the seconds of both programs.</summary>
-    public static async Task<(double Dump, double Restore)> MoveAsync(Site source, Site target, string from, string to, CancellationToken cancellationToken)
+    public static async Task<(double Dump, double Restore)> MoveAsync(
+        Site source, Site target, string from, string to, CancellationToken cancellationToken)
     {
         var directory = Directory.CreateTempSubdirectory("pgcluster-bench-").FullName;
         try
@@ -27,7 +28,8 @@ internal static class DumpAndRestore
     }
 
     /// <summary>Runs a program of PostgreSQL to its end.</summary>
-    public static Task RunAsync(string program, Dictionary<string, string?> environment, CancellationToken cancellationToken, params string[] arguments) =>
+    public static Task RunAsync(
+        string program, Dictionary<string, string?> environment, CancellationToken cancellationToken, params string[] arguments) =>
         ProgramRunner.RunCheckedAsync(
             new ProgramCommand(Path.Combine(PostgresBinaries.Find(null), program), arguments) { Environment = environment },
             Reason.PlaygroundFailed, Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken);

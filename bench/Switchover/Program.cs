@@ -5,8 +5,8 @@ using PgCluster.Bench.Switchover;
 using PgCluster.Client;
 using PgCluster.Playground;
 
-// A switchover of a pgbench database between two servers. First the copy, without load, beside pg_dump and pg_restore; then the stop of writers who
-// change the database through PgBouncer, there and back, with both engines. All of it also with a tenth of the data.
+// A switchover of a pgbench database between two servers. First the copy, without load, beside pg_dump and pg_restore; then the stop of
+// writers who change the database through PgBouncer, there and back, with both engines. All of it also with a tenth of the data.
 const string Database = "app";
 const string Peer = "peer";
 string[] stopSteps = ["stop", "fence", "drain", "sequences", "turn", "open", "flip", "repoint", "resume"];
@@ -34,7 +34,8 @@ try
     {
         BenchOutput.Progress($"pgbench at scale {scale}");
         await old.RecreateAsync(Database, token);
-        await DumpAndRestore.RunAsync("pgbench", old.Environment(Database), token, "-i", "-q", "-s", FormattableString.Invariant($"{scale}"));
+        await DumpAndRestore.RunAsync(
+            "pgbench", old.Environment(Database), token, "-i", "-q", "-s", FormattableString.Invariant($"{scale}"));
         await old.ExecuteAsync(Database, token, Writers.Ledger, "CHECKPOINT");
         for (var i = 0; i < arguments["samples"]; i++)
         {
@@ -110,7 +111,11 @@ if (arguments.Json)
         memory_ratio_allowed = 1.2,
         write_stop = gaps.Select(g => new
         {
-            engine = g.Engine.ToString(), g.Scale, gap_ms = g.Gap.ToJson(), paused_ms = g.Paused.ToJson(), changes_per_second = g.Rate.ToJson(),
+            engine = g.Engine.ToString(),
+            g.Scale,
+            gap_ms = g.Gap.ToJson(),
+            paused_ms = g.Paused.ToJson(),
+            changes_per_second = g.Rate.ToJson(),
             steps_ms = g.Steps.ToDictionary(s => s.Name, s => s.ToJson()),
         }),
         write_stop_allowed_ms = 300,
@@ -123,13 +128,17 @@ else
     {
         Console.Out.WriteLine($"Copy of pgbench at scale {copy.Scale}, two jobs\n");
         BenchOutput.Table([copy.Ours, .. copy.Steps, copy.Memory, copy.Theirs]);
-        Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {copy.Ours.Median / copy.Theirs.Median:0.00} (at most 1)\n"));
+        Console.Out.WriteLine(
+            FormattableString.Invariant($"ratio of the medians: {copy.Ours.Median / copy.Theirs.Median:0.00} (at most 1)\n"));
     }
 
-    Console.Out.WriteLine(FormattableString.Invariant($"ratio of the peak memory with ten times the rows: {memoryRatio:0.00} (at most 1.2)\n"));
+    Console.Out.WriteLine(
+        FormattableString.Invariant($"ratio of the peak memory with ten times the rows: {memoryRatio:0.00} (at most 1.2)\n"));
     if (gaps.Length > 0)
     {
-        Console.Out.WriteLine($"Write stop through PgBouncer, {arguments["writers"]} writers, {arguments["rate"]} changes a second (median at most 300 ms)\n");
+        Console.Out.WriteLine(
+            $"Write stop through PgBouncer, {arguments["writers"]} writers, {arguments["rate"]} changes a second (median at "
+                + $"most 300 ms)\n");
         BenchOutput.Table([.. gaps.SelectMany(g => new[] { g.Gap, g.Paused, g.Rate })]);
         Console.Out.WriteLine("Medians of the steps of the write stop, in ms\n");
         BenchOutput.Table(
@@ -159,7 +168,8 @@ async Task CopyOursAsync(Site source, Site target, int scale)
     await using var switchoverGuard = switchover;
     var copy = await CommandCopy.RunAsync(source.Uri(Database), target.Uri(Database), token);
     ours[scale].Add(copy);
-    BenchOutput.Progress(FormattableString.Invariant($"ours copied in {copy.StepSeconds.Values.Sum():0.0} s with {copy.PeakMegabytes:0} MB"));
+    BenchOutput.Progress(
+        FormattableString.Invariant($"ours copied in {copy.StepSeconds.Values.Sum():0.0} s with {copy.PeakMegabytes:0} MB"));
 
     await MoveAsync(switchover, null, rollback: true, null);
     await switchover.CompleteAsync(token);
@@ -212,7 +222,8 @@ async Task<SwitchoverClient> DefineAsync(Site source, Site target, SwitchoverEng
 
 async Task<OperationReport> MoveAsync(SwitchoverClient switchover, ClusterConnection? cluster, bool rollback, IOperationObserver? observer)
 {
-    var report = await (await switchover.PrepareAsync(new(rollback, "bench", "bench") { Cluster = () => cluster }, token)).RunAsync(observer, token);
+    var report = await (await switchover.PrepareAsync(new(rollback, "bench", "bench") { Cluster = () => cluster }, token))
+        .RunAsync(observer, token);
     return report.Outcome == OperationOutcome.Succeeded
         ? report
         : throw new InvalidOperationException($"the switchover {report.Outcome}: {report.Error}\n{string.Join('\n', report.Steps)}");
@@ -221,7 +232,8 @@ async Task<OperationReport> MoveAsync(SwitchoverClient switchover, ClusterConnec
 // The poolers know one database: what is not being measured has another name.
 string Kept(int scale) => FormattableString.Invariant($"scale{scale}");
 
-double Seconds(OperationReport report, string name) => report.Steps.Where(s => s.Phase == StepPhase.Run && s.Name == name).Sum(s => s.ElapsedSeconds);
+double Seconds(OperationReport report, string name) =>
+    report.Steps.Where(s => s.Phase == StepPhase.Run && s.Name == name).Sum(s => s.ElapsedSeconds);
 
 internal sealed record WriteStop(SwitchoverEngine Engine, int Scale, double GapMs, OperationReport Report, double Rate)
 {

@@ -25,7 +25,9 @@ internal sealed class Site
 
     public static async Task<Site> CreateAsync(PlaygroundManager manager, string name, CancellationToken cancellationToken)
     {
-        var site = new Site(await manager.CreateAsync(new PlaygroundOptions { Name = name, Nodes = 1, Password = Password, Synchronous = false, AgentExecutable = TestAgent.Path }, null, cancellationToken));
+        var site = new Site(await manager.CreateAsync(
+            new PlaygroundOptions { Name = name, Nodes = 1, Password = Password, Synchronous = false, AgentExecutable = TestAgent.Path },
+            null, cancellationToken));
         await site.ExecuteAsync(
             "postgres", cancellationToken,
             "ALTER SYSTEM SET wal_level = logical", "ALTER SYSTEM SET shared_buffers = '256MB'", "ALTER SYSTEM SET max_wal_size = '4GB'");
@@ -48,12 +50,14 @@ internal sealed class Site
     }
 
     /// <summary>libpq URI of a database.</summary>
-    public string Uri(string database) => FormattableString.Invariant($"postgresql://postgres:{Password}@{_server.Host}:{_server.Port}/{database}");
+    public string Uri(string database) =>
+        FormattableString.Invariant($"postgresql://postgres:{Password}@{_server.Host}:{_server.Port}/{database}");
 
     /// <summary>What libpq's programs need to know of a database.</summary>
     public Dictionary<string, string?> Environment(string database) => new()
     {
-        ["PGHOST"] = _server.Host, ["PGPORT"] = FormattableString.Invariant($"{_server.Port}"), ["PGUSER"] = "postgres", ["PGPASSWORD"] = Password, ["PGDATABASE"] = database,
+        ["PGHOST"] = _server.Host, ["PGPORT"] = FormattableString.Invariant($"{_server.Port}"), ["PGUSER"] = "postgres",
+        ["PGPASSWORD"] = Password, ["PGDATABASE"] = database,
     };
 
     /// <summary>Makes a database anew, with nothing in it.</summary>

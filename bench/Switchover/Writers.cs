@@ -6,8 +6,8 @@ using PgCluster.Adapters.Postgres;
 namespace PgCluster.Bench.Switchover;
 
 /// <summary>
-/// Clients of a pooler that change a pgbench database at a steady rate: a transaction updates three accounts and adds an entry to a ledger. None of
-/// them may see an error. What could not be written while it waited is not made up for.
+/// Clients of a pooler that change a pgbench database at a steady rate: a transaction updates three accounts and adds an entry to a ledger.
+/// None of them may see an error. What could not be written while it waited is not made up for.
 /// </summary>
 internal sealed class Writers : IAsyncDisposable
 {
@@ -24,7 +24,11 @@ internal sealed class Writers : IAsyncDisposable
     private Writers(string connectionString, int accounts, int count, int changesPerSecond)
     {
         var pace = TimeSpan.FromSeconds((double)ChangesPerTransaction * count / changesPerSecond);
-        _writers = [.. Enumerable.Range(0, count).Select(writer => Task.Run(() => WriteAsync(connectionString, writer, count, accounts / count, pace)))];
+        _writers =
+        [
+            .. Enumerable.Range(0, count)
+                .Select(writer => Task.Run(() => WriteAsync(connectionString, writer, count, accounts / count, pace)))
+        ];
     }
 
     /// <summary>Entries that were acknowledged: as many have to be in the ledger.</summary>
@@ -51,7 +55,8 @@ internal sealed class Writers : IAsyncDisposable
     public double LongestGapMs(long from)
     {
         long[] all = [.. _acknowledged.Order(), Stopwatch.GetTimestamp()];
-        return all.Zip(all.Skip(1)).Where(pair => pair.Second > from).Max(pair => Stopwatch.GetElapsedTime(pair.First, pair.Second).TotalMilliseconds);
+        return all.Zip(all.Skip(1)).Where(pair => pair.Second > from)
+            .Max(pair => Stopwatch.GetElapsedTime(pair.First, pair.Second).TotalMilliseconds);
     }
 
     /// <summary>Returns when that many more transactions were acknowledged, with the error of a writer that has ended.</summary>

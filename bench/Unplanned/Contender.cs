@@ -10,7 +10,8 @@ namespace PgCluster.Bench.Unplanned;
 /// <param name="Lease">How many seconds its leader's lease lasts.</param>
 /// <param name="IsOurs">Whether it has targets to reach.</param>
 /// <param name="Create">A cluster of it that is not started yet.</param>
-internal sealed record Contender(string Name, string Title, string Settings, double Lease, bool IsOurs, Func<HostNetwork, HostedCluster> Create)
+internal sealed record Contender(
+    string Name, string Title, string Settings, double Lease, bool IsOurs, Func<HostNetwork, HostedCluster> Create)
 {
     public static IReadOnlyList<Contender> All(UnplannedOptions options) =>
     [
@@ -20,11 +21,13 @@ internal sealed record Contender(string Name, string Title, string Settings, dou
         Patroni("patroni-small", "Patroni, smallest settings", PatroniSettings.Smallest),
     ];
 
-    private static Contender Ours(string name, string title, double lease, Dictionary<string, string> settings, UnplannedOptions options) => new(
-        name, title,
-        settings.Count == 0 ? "leader.ttl = 10s" : string.Join(", ", settings.Select(setting => $"{setting.Key} = {setting.Value}")),
-        lease, IsOurs: true,
-        network => new HostCluster(network, EtcdLayout.Shared, new HostedClusterOptions { Agent = options.Agent, Settings = settings }));
+    private static Contender Ours(string name, string title, double lease, Dictionary<string, string> settings, UnplannedOptions options) =>
+        new(
+            name, title,
+            settings.Count == 0 ? "leader.ttl = 10s" : string.Join(", ", settings.Select(setting => $"{setting.Key} = {setting.Value}")),
+            lease, IsOurs: true,
+            network =>
+                new HostCluster(network, EtcdLayout.Shared, new HostedClusterOptions { Agent = options.Agent, Settings = settings }));
 
     private static Contender Patroni(string name, string title, PatroniSettings settings) => new(
         name, title, settings.ToString(), settings.Ttl, IsOurs: false, network => new PatroniCluster(network, settings));

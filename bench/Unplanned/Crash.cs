@@ -8,7 +8,8 @@ namespace PgCluster.Bench.Unplanned;
 /// <param name="What">What happens, for the table of results.</param>
 /// <param name="HarmAsync">Does it to the host with this name.</param>
 /// <param name="TargetSeconds">The longest median of the write gap that is good enough, of a lease that lasts so many seconds.</param>
-internal sealed record Crash(string Name, string What, Func<HostedCluster, string, CancellationToken, Task> HarmAsync, Func<double, double> TargetSeconds)
+internal sealed record Crash(
+    string Name, string What, Func<HostedCluster, string, CancellationToken, Task> HarmAsync, Func<double, double> TargetSeconds)
 {
     public static IReadOnlyList<Crash> All { get; } =
     [
@@ -20,6 +21,8 @@ internal sealed record Crash(string Name, string What, Func<HostedCluster, strin
                 return Task.CompletedTask;
             },
             _ => 0.5),
-        new("power-cut", "power cut of the primary's host", (cluster, node, token) => cluster.Host(node).PowerOffAsync(token), lease => lease + 0.5),
+        new(
+            "power-cut", "power cut of the primary's host", (cluster, node, token) => cluster.Host(node).PowerOffAsync(token),
+            lease => lease + 0.5),
     ];
 }

@@ -7,8 +7,12 @@ using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Bench.Unplanned;
 
-/// <summary>Patroni on the same hosts as ours, with the same etcd beside it and the same settings of PostgreSQL; its clients come through HAProxy on the application's host.</summary>
-internal sealed class PatroniCluster(HostNetwork network, PatroniSettings settings) : HostedCluster(network, EtcdLayout.Shared, new HostedClusterOptions())
+/// <summary>
+/// Patroni on the same hosts as ours, with the same etcd beside it and the same settings of PostgreSQL; its clients come through HAProxy on
+/// the application's host.
+/// </summary>
+internal sealed class PatroniCluster(HostNetwork network, PatroniSettings settings)
+    : HostedCluster(network, EtcdLayout.Shared, new HostedClusterOptions())
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(10);
 
@@ -25,11 +29,15 @@ internal sealed class PatroniCluster(HostNetwork network, PatroniSettings settin
         {
             var host = DatabaseHosts.First(host => host.IsOn);
             using var view = JsonDocument.Parse(await _rest.GetStringAsync(
-                new Uri(string.Create(CultureInfo.InvariantCulture, $"http://{host.Address}:{PatroniFiles.RestPort}/cluster")), budget.Token));
+                new Uri(string.Create(CultureInfo.InvariantCulture, $"http://{host.Address}:{PatroniFiles.RestPort}/cluster")),
+                budget.Token));
             var members = view.RootElement.GetProperty("members").EnumerateArray()
-                .Select(member => (Name: Text(member, "name"), Role: Text(member, "role"), State: Text(member, "state"), Timeline: Text(member, "timeline"))).ToList();
+                .Select(member => (Name: Text(member, "name"), Role: Text(member, "role"), State: Text(member, "state"),
+                    Timeline: Text(member, "timeline")))
+                .ToList();
             var all = string.Join("; ", members.Select(member => $"{member.Name} {member.Role} {member.State} timeline {member.Timeline}"));
-            if (members.Where(member => member is { Role: "leader", State: "running" }).ToList() is not [var leader] || members.Count != DatabaseHosts.Count)
+            if (members.Where(member => member is { Role: "leader", State: "running" }).ToList() is not [var leader]
+                || members.Count != DatabaseHosts.Count)
             {
                 return (null, $"not one leader and its standbys: {all}");
             }
@@ -79,12 +87,14 @@ internal sealed class PatroniCluster(HostNetwork network, PatroniSettings settin
             Etcd = Etcd,
             Poolers = [],
         };
-        var etcd = string.Join(',', Etcd.Select(member => string.Create(CultureInfo.InvariantCulture, $"{member.Host}:{member.ClientPort}")));
+        var etcd = string.Join(
+            ',', Etcd.Select(member => string.Create(CultureInfo.InvariantCulture, $"{member.Host}:{member.ClientPort}")));
         foreach (var (host, server) in DatabaseHosts.Zip(state.Servers))
         {
             var file = Path.Combine(host.Disk, "patroni.yml");
             Write(file, PatroniFiles.Node(
-                Network.Name, host, etcd, Programs.PostgresBin, Paths.Sockets, PlaygroundFiles.PostgresConf(state, Paths, server), script, settings));
+                Network.Name, host, etcd, Programs.PostgresBin, Paths.Sockets, PlaygroundFiles.PostgresConf(state, Paths, server), script,
+                settings));
             Add("patroni-" + host.Name, host, PatroniPrograms.Patroni, [file], PlaygroundRun.CleanEnvironment(host.Disk));
         }
 

@@ -12,11 +12,15 @@ internal static class PatroniFiles
 
     // Patroni's own business, or different on every host.
     private static readonly string[] Own =
-        ["cluster_name", "listen_addresses", "port", "unix_socket_directories", "synchronous_standby_names", "synchronous_commit", "logging_collector"];
+        [
+            "cluster_name", "listen_addresses", "port", "unix_socket_directories", "synchronous_standby_names", "synchronous_commit",
+            "logging_collector"
+        ];
 
     /// <summary>One node's. PostgreSQL's settings are those our own servers run with.</summary>
     public static string Node(
-        string cluster, NamespaceHost host, string etcd, string postgresBin, string sockets, string postgresConf, string script, PatroniSettings settings)
+        string cluster, NamespaceHost host, string etcd, string postgresBin, string sockets, string postgresConf, string script,
+        PatroniSettings settings)
     {
         var parameters = string.Join(", ", Parameters(postgresConf).Select(parameter => $"{parameter.Name}: {Quote(parameter.Value)}"));
         return string.Create(CultureInfo.InvariantCulture, $$"""
@@ -76,7 +80,8 @@ internal static class PatroniFiles
         """;
 
     /// <summary>HAProxy's on the application's host, as in Patroni's example: to whoever answers that it is the primary.</summary>
-    public static string Proxy(NamespaceHost application, IEnumerable<NamespaceHost> hosts, PatroniSettings settings) => string.Create(CultureInfo.InvariantCulture, $"""
+    public static string Proxy(NamespaceHost application, IEnumerable<NamespaceHost> hosts, PatroniSettings settings) =>
+        string.Create(CultureInfo.InvariantCulture, $"""
         global
             maxconn 1000
         defaults
@@ -96,7 +101,8 @@ internal static class PatroniFiles
         """);
 
     private static IEnumerable<(string Name, string Value)> Parameters(string postgresConf) => postgresConf.Split('\n')
-        .Select(line => line.Split(" = ", 2)).Where(line => line is [var name, _] && !name.StartsWith('#') && !Own.Contains(name, StringComparer.Ordinal))
+        .Select(line => line.Split(" = ", 2))
+        .Where(line => line is [var name, _] && !name.StartsWith('#') && !Own.Contains(name, StringComparer.Ordinal))
         .Select(line => (line[0], line[1].Trim('\'')));
 
     private static string Quote(string value) => $"'{value.Replace("'", "''", StringComparison.Ordinal)}'";

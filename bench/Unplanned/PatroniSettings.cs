@@ -9,8 +9,8 @@ internal sealed record PatroniSettings
     public static PatroniSettings Defaults { get; } = new();
 
     /// <summary>
-    /// The smallest ones that keep loop_wait + 2 * retry_timeout &lt;= ttl. Patroni asks each member of etcd for at least a second, so with a smaller
-    /// retry_timeout it would never ask a second one. Newer versions take no ttl below 20. HAProxy asks as often as is bearable.
+    /// The smallest ones that keep loop_wait + 2 * retry_timeout &lt;= ttl. Patroni asks each member of etcd for at least a second, so with
+    /// a smaller retry_timeout it would never ask a second one. Newer versions take no ttl below 20. HAProxy asks as often as is bearable.
     /// </summary>
     public static PatroniSettings Smallest { get; } = new()
     {
@@ -47,5 +47,6 @@ internal sealed record PatroniSettings
 
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
-        $"ttl {Ttl}, loop_wait {LoopWait}, retry_timeout {RetryTimeout}, primary_start_timeout {PrimaryStartTimeout}, synchronous_mode on; HAProxy inter {CheckMilliseconds}ms fall {Fall} rise {Rise}");
+        $"ttl {Ttl}, loop_wait {LoopWait}, retry_timeout {RetryTimeout}, primary_start_timeout {PrimaryStartTimeout}, synchronous_mode on; "
+            + $"HAProxy inter {CheckMilliseconds}ms fall {Fall} rise {Rise}");
 }

@@ -26,7 +26,11 @@ return await HubProcess.RunAsync(args, RunAsync);
 
 async Task<int> RunAsync(HostNetwork network, CancellationToken cancellationToken)
 {
-    List<string> facts = [$"{BenchOutput.MachineText()}; {options.Writers.ToString(CultureInfo.InvariantCulture)} writers, each resting {options.Pace.TotalMilliseconds.ToString(CultureInfo.InvariantCulture)} ms between commits"];
+    List<string> facts =
+    [
+        $"{BenchOutput.MachineText()}; {options.Writers.ToString(CultureInfo.InvariantCulture)} writers, "
+            + $"each resting {options.Pace.TotalMilliseconds.ToString(CultureInfo.InvariantCulture)} ms between commits"
+    ];
     if (contenders.Any(contender => !contender.IsOurs))
     {
         if (PatroniPrograms.Missing is { } missing)

@@ -9,8 +9,8 @@ using PgCluster.Playground.Hosts;
 namespace PgCluster.Bench.Unplanned;
 
 /// <summary>
-/// In each round every contender gets a new cluster, one after the other and beginning with another one each time, which loses its primary in each of
-/// the ways under load.
+/// In each round every contender gets a new cluster, one after the other and beginning with another one each time, which loses its primary
+/// in each of the ways under load.
 /// </summary>
 internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
 {
@@ -49,7 +49,8 @@ internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
         }
     }
 
-    private async Task<Trial> RunAsync(HostedCluster cluster, Contender contender, Crash crash, int round, CancellationToken cancellationToken)
+    private async Task<Trial> RunAsync(
+        HostedCluster cluster, Contender contender, Crash crash, int round, CancellationToken cancellationToken)
     {
         var trial = new Trial(crash.Name, contender.Name, round, null, null);
         var events = new List<string>();
@@ -58,11 +59,20 @@ internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
             var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(SoundBudget, cancellationToken);
             if (roles is null)
             {
-                return trial with { Failure = string.Create(CultureInfo.InvariantCulture, $"not sound within {SoundBudget.TotalSeconds} s: {amiss}") };
+                return trial with
+                {
+                    Failure = string.Create(CultureInfo.InvariantCulture, $"not sound within {SoundBudget.TotalSeconds} s: {amiss}")
+                };
             }
 
             await using var meter = await WriteGapMeter.StartAsync(
-                new WriteGapOptions { Uri = cluster.ClientUri, Writers = options.Writers, PauseBetweenCommits = options.Pace, ConnectTimeout = TimeSpan.FromSeconds(5) },
+                new WriteGapOptions
+                {
+                    Uri = cluster.ClientUri,
+                    Writers = options.Writers,
+                    PauseBetweenCommits = options.Pace,
+                    ConnectTimeout = TimeSpan.FromSeconds(5)
+                },
                 cancellationToken);
             await Task.Delay(options.Warmup + (Phase * _random.NextDouble()), cancellationToken);
             Note($"{crash.What}: {roles.Primary}; synchronous {roles.Synchronous}");
@@ -83,12 +93,14 @@ internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
         {
             if (options.Keep is { } keep && !cancellationToken.IsCancellationRequested)
             {
-                var directory = cluster.CopyLogs(keep, string.Create(CultureInfo.InvariantCulture, $"{contender.Name}-{crash.Name}-{round}"));
+                var directory = cluster.CopyLogs(
+                    keep, string.Create(CultureInfo.InvariantCulture, $"{contender.Name}-{crash.Name}-{round}"));
                 await File.WriteAllLinesAsync(Path.Combine(directory, "round.txt"), events, CancellationToken.None);
             }
         }
 
-        void Note(string what) => events.Add(string.Create(CultureInfo.InvariantCulture, $"{TimeProvider.System.GetUtcNow():HH:mm:ss.fff} {what}"));
+        void Note(string what) =>
+            events.Add(string.Create(CultureInfo.InvariantCulture, $"{TimeProvider.System.GetUtcNow():HH:mm:ss.fff} {what}"));
     }
 
     private static async Task WaitUntilServedAsync(HostedCluster cluster, CancellationToken cancellationToken)
@@ -108,7 +120,8 @@ internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
             {
                 if (Stopwatch.GetElapsedTime(began) > GapBudget)
                 {
-                    throw new TimeoutException(string.Create(CultureInfo.InvariantCulture, $"no commit within {GapBudget.TotalSeconds} s: {e.Message}"), e);
+                    throw new TimeoutException(
+                        string.Create(CultureInfo.InvariantCulture, $"no commit within {GapBudget.TotalSeconds} s: {e.Message}"), e);
                 }
             }
 
@@ -118,7 +131,8 @@ internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
 
     private static void Say(Trial trial) => BenchOutput.Progress(trial.Clients is { } clients
         ? FormattableString.Invariant(
-            $"round {trial.Round}: {trial.Contender} {trial.Crash}: gap {clients.WriteGapMs:0} ms, {clients.ClientErrors} errors, {clients.HungWriters} hung, {clients.LostCommits} lost, {clients.Commits} commits")
+            $"round {trial.Round}: {trial.Contender} {trial.Crash}: gap {clients.WriteGapMs:0} ms, {clients.ClientErrors} errors, ")
+            + FormattableString.Invariant($"{clients.HungWriters} hung, {clients.LostCommits} lost, {clients.Commits} commits")
             + (clients.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : "")
         : FormattableString.Invariant($"round {trial.Round}: {trial.Contender} {trial.Crash}: not measured: {trial.Failure}"));
 }

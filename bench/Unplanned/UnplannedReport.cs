@@ -5,7 +5,8 @@ namespace PgCluster.Bench.Unplanned;
 
 /// <summary>The results: for people, for programs and for a page.</summary>
 internal sealed class UnplannedReport(
-    UnplannedOptions options, IReadOnlyList<Contender> contenders, IReadOnlyList<Crash> crashes, IReadOnlyList<Trial> trials, IReadOnlyList<string> facts)
+    UnplannedOptions options, IReadOnlyList<Contender> contenders, IReadOnlyList<Crash> crashes, IReadOnlyList<Trial> trials,
+    IReadOnlyList<string> facts)
 {
     private static readonly string[] Head =
         ["", "rounds", "gap s, median", "least", "most", "client errors, most", "hung", "lost", "doubled", "target s", "reached"];
@@ -21,13 +22,17 @@ internal sealed class UnplannedReport(
         foreach (var crash in crashes)
         {
             Console.Out.WriteLine($"{crash.What}: the longest time without an acknowledged write, {options.Writers} writers\n");
-            BenchOutput.Table(Head, Cells().Where(cell => cell.Crash == crash).Select(cell => (IReadOnlyList<object>)[cell.Contender.Title, .. cell.Texts()]));
+            BenchOutput.Table(
+                Head,
+                Cells().Where(cell => cell.Crash == crash).Select(cell => (IReadOnlyList<object>)[cell.Contender.Title, .. cell.Texts()]));
             if (Peers.Count == 0)
             {
                 continue;
             }
 
-            BenchOutput.Table(["ratio of the medians", .. Peers.Select(peer => peer.Title)], Ratios(crash).Select(row => (IReadOnlyList<object>)[row.Ours.Title, .. row.Texts]));
+            BenchOutput.Table(
+                ["ratio of the medians", .. Peers.Select(peer => peer.Title)],
+                Ratios(crash).Select(row => (IReadOnlyList<object>)[row.Ours.Title, .. row.Texts]));
         }
 
         foreach (var line in Notes())
@@ -61,7 +66,8 @@ internal sealed class UnplannedReport(
         var text = new StringBuilder();
         foreach (var crash in crashes)
         {
-            text.Append(CultureInfo.InvariantCulture, $"| {crash.What} | ").AppendJoin(" | ", Head[1..]).Append(" |\n|---|").Append(string.Concat(Head[1..].Select(_ => "---:|"))).Append('\n');
+            text.Append(CultureInfo.InvariantCulture, $"| {crash.What} | ").AppendJoin(" | ", Head[1..]).Append(" |\n|---|")
+                .Append(string.Concat(Head[1..].Select(_ => "---:|"))).Append('\n');
             foreach (var cell in Cells().Where(cell => cell.Crash == crash))
             {
                 text.Append("| ").Append(cell.Contender.Title).Append(" | ").AppendJoin(" | ", cell.Texts()).Append(" |\n");
@@ -70,7 +76,8 @@ internal sealed class UnplannedReport(
             text.Append('\n');
             if (Peers.Count > 0)
             {
-                text.Append("| ratio of the medians | ").AppendJoin(" | ", Peers.Select(peer => peer.Title)).Append(" |\n|---|").Append(string.Concat(Peers.Select(_ => "---:|"))).Append('\n');
+                text.Append("| ratio of the medians | ").AppendJoin(" | ", Peers.Select(peer => peer.Title)).Append(" |\n|---|")
+                    .Append(string.Concat(Peers.Select(_ => "---:|"))).Append('\n');
                 foreach (var (ours, texts) in Ratios(crash))
                 {
                     text.Append("| ").Append(ours.Title).Append(" | ").AppendJoin(" | ", texts).Append(" |\n");
@@ -94,19 +101,28 @@ internal sealed class UnplannedReport(
     [
         .. contenders.Select(contender => $"{contender.Title}: {contender.Settings}"),
         .. facts,
-        .. trials.Where(trial => trial.Failure is not null).Select(trial => FormattableString.Invariant($"{trial.Contender} {trial.Crash}, round {trial.Round}: not measured: {trial.Failure}")),
+        .. trials.Where(trial => trial.Failure is not null).Select(
+            trial => FormattableString.Invariant($"{trial.Contender} {trial.Crash}, round {trial.Round}: not measured: {trial.Failure}")),
     ];
 
     private IEnumerable<Cell> Cells() =>
         from crash in crashes
         from contender in contenders
-        select new Cell(crash, contender, options.Writers, [.. trials.Where(trial => trial.Crash == crash.Name && trial.Contender == contender.Name).Select(trial => trial.Clients).OfType<WriteGapReport>()]);
+        select new Cell(
+            crash, contender, options.Writers,
+            [
+                .. trials.Where(trial => trial.Crash == crash.Name && trial.Contender == contender.Name).Select(trial => trial.Clients)
+                    .OfType<WriteGapReport>()
+            ]);
 
     private IEnumerable<(Contender Ours, string[] Texts)> Ratios(Crash crash)
     {
         var cells = Cells().Where(cell => cell.Crash == crash).ToList();
         return cells.Where(cell => cell.Contender.IsOurs).Select(ours => (ours.Contender, cells.Where(cell => !cell.Contender.IsOurs)
-            .Select(peer => ours.Gaps is { } own && peer.Gaps is { } other ? (own.Median / other.Median).ToString("0.000", CultureInfo.InvariantCulture) : "?").ToArray()));
+            .Select(peer => ours.Gaps is { } own && peer.Gaps is { } other
+                ? (own.Median / other.Median).ToString("0.000", CultureInfo.InvariantCulture)
+                : "?")
+            .ToArray()));
     }
 
     /// <summary>All rounds of one crash with one contender.</summary>
@@ -127,8 +143,10 @@ internal sealed class UnplannedReport(
 
         public string[] Texts() => Gaps is not { } gaps ? ["0", .. Enumerable.Repeat("?", Head.Length - 2)] :
         [
-            Text(Rounds.Count), Seconds(gaps.Median), Seconds(gaps.Minimum), Seconds(gaps.Maximum), Text(Rounds.Max(round => round.ClientErrors)),
-            Text(Rounds.Sum(round => round.HungWriters)), Text(Rounds.Sum(round => round.LostCommits)), Text(Rounds.Sum(round => round.DoubledCommits)),
+            Text(Rounds.Count), Seconds(gaps.Median), Seconds(gaps.Minimum), Seconds(gaps.Maximum),
+            Text(Rounds.Max(round => round.ClientErrors)),
+            Text(Rounds.Sum(round => round.HungWriters)), Text(Rounds.Sum(round => round.LostCommits)),
+            Text(Rounds.Sum(round => round.DoubledCommits)),
             Target is { } target ? "< " + target.ToString("0.0", CultureInfo.InvariantCulture) : "",
             Target is null ? "" : Missed.Count == 0 ? "yes" : "no: " + string.Join(", ", Missed),
         ];

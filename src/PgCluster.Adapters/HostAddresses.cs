@@ -7,7 +7,8 @@ namespace PgCluster.Adapters;
 internal static class HostAddresses
 {
     /// <summary>Looks all of them up at once. A host that is not found within the budget has no address.</summary>
-    public static async Task<IReadOnlyDictionary<string, IReadOnlyList<IPAddress>>> FindAsync(IEnumerable<string> hosts, TimeSpan budget, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyDictionary<string, IReadOnlyList<IPAddress>>> FindAsync(
+        IEnumerable<string> hosts, TimeSpan budget, TimeProvider time, CancellationToken cancellationToken)
     {
         return (await Task.WhenAll(hosts.Select(FindOneAsync))).ToDictionary(StringComparer.Ordinal);
 

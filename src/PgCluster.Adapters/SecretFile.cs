@@ -6,7 +6,9 @@ namespace PgCluster.Adapters;
 /// <summary>Secrets live in files, never in options, variables or arguments, where others could read them.</summary>
 internal static class SecretFile
 {
-    /// <summary>Its lines; none where it cannot be read, as on a workstation that has the servers' configuration and not their secrets.</summary>
+    /// <summary>
+    /// Its lines; none where it cannot be read, as on a workstation that has the servers' configuration and not their secrets.
+    /// </summary>
     internal static string[] ReadLinesOrNone(string file)
     {
         try
@@ -20,7 +22,9 @@ internal static class SecretFile
     }
 
     /// <summary>The first line of the file; empty when no file is named.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: it cannot be read. The message names the file, never its content.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidConfiguration"/>: it cannot be read. The message names the file, never its content.
+    /// </exception>
     public static string ReadOrEmpty(string file)
     {
         if (file.Length == 0)
@@ -34,7 +38,8 @@ internal static class SecretFile
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new PgClusterException(Reason.InvalidConfiguration, $"the password file {file} cannot be read: {e.Message}", e) { Target = file };
+            throw new PgClusterException(
+                Reason.InvalidConfiguration, $"the password file {file} cannot be read: {e.Message}", e) { Target = file };
         }
     }
 
@@ -49,12 +54,16 @@ internal static class SecretFile
         return () => ReadLinesOrNone(file) is [{ Length: > 0 } current, ..] ? last = current : last;
     }
 
-    /// <summary>The keys, password files and server logs of a configuration that are on this machine and open to all its users. A group is somebody's choice.</summary>
+    /// <summary>
+    /// The keys, password files and server logs of a configuration that are on this machine and open to all its users. A group is
+    /// somebody's choice.
+    /// </summary>
     public static IReadOnlyList<string> FindOpen(ClusterConfig config)
     {
         string[] files =
         [
-            config.Tls.KeyFile, config.Etcd.KeyFile, config.Etcd.PasswordFile, config.Postgres.PasswordFile, .. config.Poolers.Select(p => p.PasswordFile),
+            config.Tls.KeyFile, config.Etcd.KeyFile, config.Etcd.PasswordFile, config.Postgres.PasswordFile,
+            .. config.Poolers.Select(p => p.PasswordFile),
             .. config.Notifications.SelectMany(n => new[] { n.UrlFile, n.PasswordFile }),
             .. config.Nodes.Where(n => Directory.Exists(n.DataDirectory)).SelectMany(n => ServerLogFile.Candidates(config.Name, n)),
         ];

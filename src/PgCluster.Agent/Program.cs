@@ -49,9 +49,13 @@ try
     var parsed = root.Parse(args);
 
     // The parser takes an option that a command does not have for a name, and no name begins so.
-    if (parsed.CommandResult.Children.OfType<ArgumentResult>().SelectMany(argument => argument.Tokens).FirstOrDefault(word => word.Value is ['-', '-', _, ..]) is { } unknown && !args.Contains("--"))
+    if (parsed.CommandResult.Children.OfType<ArgumentResult>().SelectMany(argument => argument.Tokens)
+        .FirstOrDefault(word => word.Value is ['-', '-', _, ..]) is { } unknown
+        && !args.Contains("--"))
     {
-        throw new PgClusterException(Reason.InvalidArgument, $"'{parsed.CommandResult.Command.Name}' has no option {unknown.Value}: --help lists those that it has.");
+        throw new PgClusterException(
+            Reason.InvalidArgument,
+            $"'{parsed.CommandResult.Command.Name}' has no option {unknown.Value}: --help lists those that it has.");
     }
 
     if (DaemonCommand.Is(parsed.CommandResult.Command))

@@ -30,7 +30,9 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
     private readonly string _caKeyFile = Path.Combine(path, "ca.key");
 
     /// <summary>The hosts and operators of the configuration, and <paramref name="readers"/>: each a name, or name=host.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a name does not do, or a reader could do more than read.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: a name does not do, or a reader could do more than read.
+    /// </exception>
     public IReadOnlyList<CertificateHolder> Holders(IEnumerable<string> readers)
     {
         // The daemons of a machine read one file, so they share a certificate.
@@ -58,7 +60,9 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
             : all;
     }
 
-    /// <summary>Writes what is missing, with a new CA where there is none. With <paramref name="renew"/> certificates are replaced; the CA never is.</summary>
+    /// <summary>
+    /// Writes what is missing, with a new CA where there is none. With <paramref name="renew"/> certificates are replaced; the CA never is.
+    /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: what is in the folder cannot be used.</exception>
     /// <exception cref="IOException">A file cannot be written.</exception>
     public IReadOnlyList<ClusterCertificate> Issue(IReadOnlyList<CertificateHolder> holders, TimeSpan lifetime, bool renew)
@@ -78,19 +82,32 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
 
     private CertificateHolder Holder(string name, IEnumerable<string> hosts)
     {
-        string[] named = [.. hosts.Select(h => IPAddress.TryParse(h, out var address) ? address.ToString() : h).Except(["0.0.0.0", "::"], StringComparer.OrdinalIgnoreCase)];
-        return name is { Length: > 0 and <= 64 } and not ("ca.pem" or "ca.key") && char.IsLetterOrDigit(name[0]) && name.All(c => char.IsLetterOrDigit(c) || c is '.' or '-' or '_' or '@' or ' ')
+        string[] named =
+        [
+            .. hosts.Select(h => IPAddress.TryParse(h, out var address) ? address.ToString() : h)
+                .Except(["0.0.0.0", "::"], StringComparer.OrdinalIgnoreCase)
+        ];
+        return name is { Length: > 0 and <= 64 } and not ("ca.pem" or "ca.key") && char.IsLetterOrDigit(name[0])
+            && name.All(c => char.IsLetterOrDigit(c) || c is '.' or '-' or '_' or '@' or ' ')
             ? new(name, CertificateRoles.Of(_config, [name, .. named]).ToString(), named)
-            : throw Refused($"'{name}' cannot name a certificate and its folder; expected up to 64 letters, digits, spaces and . - _ @, beginning with a letter or digit", name);
+            : throw Refused(
+                $"'{name}' cannot name a certificate and its folder; expected up to 64 letters, digits, spaces and . "
+                    + $"- _ @, beginning with a letter or digit",
+                name);
     }
 
     private CertificateHolder Reader(string text)
     {
         var parts = text.Split('=', 2);
-        var reader = parts[1..].All(HostPort.IsHost) ? Holder(parts[0], parts[1..]) : throw Refused($"'{text}' is no reader; expected a name, or name=host", text);
+        var reader = parts[1..].All(HostPort.IsHost)
+            ? Holder(parts[0], parts[1..])
+            : throw Refused($"'{text}' is no reader; expected a name, or name=host", text);
         return reader.Role == nameof(CallerRole.Reader) ? reader : throw Refused(
             $"the certificate of reader '{text}' would command the cluster; "
-            + (CertificateRoles.AreApart(_config) ? "take a name and a host that no node, pooler or operator has" : "name the operators in tls.operators first"), text);
+            + (CertificateRoles.AreApart(_config)
+                ? "take a name and a host that no node, pooler or operator has"
+                : "name the operators in tls.operators first"),
+            text);
     }
 
     private CertificateAuthority OpenAuthority()
@@ -103,13 +120,15 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
             }
 
             // A name of its own tells it from the one that it replaces.
-            using var made = new CertificateAuthority(time, $"PgCluster {_config.Name[..Math.Min(_config.Name.Length, 40)]} {RandomNumberGenerator.GetHexString(8)}");
+            using var made = new CertificateAuthority(
+                time, $"PgCluster {_config.Name[..Math.Min(_config.Name.Length, 40)]} {RandomNumberGenerator.GetHexString(8)}");
             Write(_caKeyFile, made.ExportKey(), Private, replace: false);
             Write(_caFile, made.Certificate, Public, replace: false);
         }
 
         var authority = Load(_caFile, _caKeyFile, "put the CA's files back, or take an empty folder for a new CA");
-        if (authority.NotAfter > time.GetUtcNow() && authority.Extensions.OfType<X509BasicConstraintsExtension>().Any(e => e.CertificateAuthority))
+        if (authority.NotAfter > time.GetUtcNow()
+            && authority.Extensions.OfType<X509BasicConstraintsExtension>().Any(e => e.CertificateAuthority))
         {
             return new(time, authority);
         }
@@ -144,7 +163,9 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
     private static void Write(string file, string text, UnixFileMode mode, bool replace = true)
     {
         var (folder, beside) = (Path.GetDirectoryName(file)!, $"{file}.{Guid.NewGuid():n}");
-        _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(folder) : Directory.CreateDirectory(folder, Private | UnixFileMode.UserExecute);
+        _ = OperatingSystem.IsWindows()
+            ? Directory.CreateDirectory(folder)
+            : Directory.CreateDirectory(folder, Private | UnixFileMode.UserExecute);
         try
         {
             using (var stream = NewFile.Create(beside, mode))

@@ -38,13 +38,19 @@ internal sealed class ClientLoggerFactory(ClientLog log) : ILoggerFactory
 
         public bool IsEnabled(LogLevel logLevel) => logLevel is not (LogLevel.None or LogLevel.Trace);
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        public void Log<TState>(
+            LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
             if (IsEnabled(logLevel))
             {
                 var text = formatter(state, exception);
                 log(
-                    logLevel switch { LogLevel.Debug => ClientLogLevel.Debug, LogLevel.Information => ClientLogLevel.Information, _ => ClientLogLevel.Warning },
+                    logLevel switch
+                    {
+                        LogLevel.Debug => ClientLogLevel.Debug,
+                        LogLevel.Information => ClientLogLevel.Information,
+                        _ => ClientLogLevel.Warning
+                    },
                     exception is null ? text : $"{text}: {exception.Message}");
             }
         }

@@ -10,11 +10,13 @@ internal static class ClusterConfiguration
     public const string FileVariable = "PGCLUSTER_CONFIG_FILE";
 
     /// <summary>True when the environment names a configuration file or a cluster.</summary>
-    public static bool IsInEnvironment => ((string[])[FileVariable, "PGCLUSTER_CLUSTER_NAME"]).Any(v => Environment.GetEnvironmentVariable(v) is { Length: > 0 });
+    public static bool IsInEnvironment =>
+        ((string[])[FileVariable, "PGCLUSTER_CLUSTER_NAME"]).Any(v => Environment.GetEnvironmentVariable(v) is { Length: > 0 });
 
     /// <summary>The options that can be given outside of a file, each with its default as it would be given there.</summary>
     public static IEnumerable<(string Path, string Default, string Help)> Options =>
-        ConfigSchema.Options.Where(o => !o.IsInArray).Select(o => (o.Path, (o.DefaultText ?? "").Trim('[', ']').Replace("\"", "", StringComparison.Ordinal), o.Help));
+        ConfigSchema.Options.Where(o => !o.IsInArray)
+            .Select(o => (o.Path, (o.DefaultText ?? "").Trim('[', ']').Replace("\"", "", StringComparison.Ordinal), o.Help));
 
     /// <summary>The names in a file. Nobody is asked.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>

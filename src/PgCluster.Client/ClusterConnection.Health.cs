@@ -11,8 +11,8 @@ namespace PgCluster.Client;
 internal sealed partial class ClusterConnection
 {
     /// <summary>
-    /// Each node's health in three views: looked at now by this caller, agreed on by the observers, decided by an administrator. Waits until each observer has written
-    /// again, at most two of their rounds. Without the store the consensus is Unknown.
+    /// Each node's health in three views: looked at now by this caller, agreed on by the observers, decided by an administrator. Waits
+    /// until each observer has written again, at most two of their rounds. Without the store the consensus is Unknown.
     /// </summary>
     public async Task<IReadOnlyList<NodeHealth>> GetNodeHealthAsync(CancellationToken cancellationToken)
     {
@@ -33,8 +33,8 @@ internal sealed partial class ClusterConnection
     }
 
     /// <summary>
-    /// A node to read from, see <see cref="ReadRouter"/>. It is healthy here when three looks in a row find it well; one whose looks failed three times within a minute, as
-    /// seen by this connection, is avoided. Without any limit asked for, failover.max_lag holds.
+    /// A node to read from, see <see cref="ReadRouter"/>. It is healthy here when three looks in a row find it well; one whose looks failed
+    /// three times within a minute, as seen by this connection, is avoided. Without any limit asked for, failover.max_lag holds.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, saying of each node why not.</exception>
     public async Task<SyncedNode> FindReadNodeAsync(ReadRequest request, CancellationToken cancellationToken)
@@ -51,7 +51,8 @@ internal sealed partial class ClusterConnection
         for (var look = 0; look < NodeHealthTracker.Threshold; look++)
         {
             // Who failed is not asked again: a dead host costs the budget once.
-            foreach (var probe in await site.Prober.ProbeAsync(site.Config.Nodes.Where(n => trackers[n.Name].State == HealthState.Unknown), cancellationToken))
+            foreach (var probe in await site.Prober.ProbeAsync(
+                site.Config.Nodes.Where(n => trackers[n.Name].State == HealthState.Unknown), cancellationToken))
             {
                 trackers[probe.Node].Record(probe);
                 if (!probe.Success)
@@ -67,12 +68,18 @@ internal sealed partial class ClusterConnection
         var end = WalEnd.Of([.. rows.Select(r => r.Postgres).OfType<PostgresStatus>()], await last);
         return ReadRouter.Choose(
             site.Config.Name,
-            [.. rows.Select(r => new ReadCandidate(end.Measure(r), trackers[r.Name].State, _errors.IsOpen(r.Name), trackers[r.Name].Last?.Detail ?? ""))],
+            [
+                .. rows.Select(r =>
+                    new ReadCandidate(end.Measure(r), trackers[r.Name].State, _errors.IsOpen(r.Name), trackers[r.Name].Last?.Detail ?? ""))
+            ],
             request,
             Random.Shared.Next);
     }
 
-    /// <summary>Looks at everything that the cluster's health and its next failover depend on; changes nothing. What does not answer is a check that says so.</summary>
+    /// <summary>
+    /// Looks at everything that the cluster's health and its next failover depend on; changes nothing. What does not answer is a check that
+    /// says so.
+    /// </summary>
     public async Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
@@ -163,16 +170,22 @@ internal sealed partial class ClusterConnection
             var before = _time.GetUtcNow();
             var probe = (await site.Prober.ProbeAsync([node], cancellationToken))[0];
             var after = _time.GetUtcNow();
-            TimeSpan? offset = probe.Report?.ObservedAt is not { } said ? null : said > after ? said - after : said < before ? said - before : TimeSpan.Zero;
+            TimeSpan? offset = probe.Report?.ObservedAt is not { } said ? null
+                : said > after ? said - after
+                : said < before ? said - before
+                : TimeSpan.Zero;
             return (node.Name, Offset: offset);
         }));
         return asked.Where(a => a.Offset is not null).ToDictionary(a => a.Name, a => a.Offset!.Value, StringComparer.Ordinal);
     }
 
-    private static async Task<IReadOnlyDictionary<string, ObservedSettings>> ReadSettingsAsync(ClusterSite site, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyDictionary<string, ObservedSettings>> ReadSettingsAsync(
+        ClusterSite site, CancellationToken cancellationToken)
     {
         var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
-            (node.Name, Settings: await OrNullAsync(site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)))));
+            (node.Name,
+                Settings: await OrNullAsync(
+                    site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)))));
         return asked.Where(a => a.Settings is not null).ToDictionary(a => a.Name, a => a.Settings!, StringComparer.Ordinal);
     }
 }

@@ -16,7 +16,8 @@ internal sealed partial class ClusterConnection
         var nodes = await GetNodesAsync(cancellationToken);
         var found = nodes.FirstOrDefault(n => n.Name == Named(node))
             ?? throw new PgClusterException(Reason.NodeNotFound, $"{Name} has no node named {node}") { Target = node };
-        return found.State == NodeState.Unreachable ? throw new PgClusterException(Reason.AgentUnreachable, found.Evidence) { Target = node }
+        return found.State == NodeState.Unreachable
+            ? throw new PgClusterException(Reason.AgentUnreachable, found.Evidence) { Target = node }
             : id is null || found.Job?.Id == id ? found.Job
             : throw new PgClusterException(Reason.PlanStale, $"job {id} does not run on {node}. It may have ended") { Target = node };
     }
@@ -32,7 +33,8 @@ internal sealed partial class ClusterConnection
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {node} did not confirm the end of job {id}", e) { Target = node };
+            throw new PgClusterException(
+                Reason.AgentUnreachable, $"the agent of {node} did not confirm the end of job {id}", e) { Target = node };
         }
     }
 }

@@ -10,7 +10,8 @@ internal sealed partial class ClusterConnection
 {
     public async Task<IOperation> PrepareAsync(FailoverRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => FailoverOperation.For(
-            cluster, request with { Target = request.Target is { } target ? Named(target) : null }, CertificateNames.Read(_file.Tls.CertFile)),
+            cluster, request with { Target = request.Target is { } target ? Named(target) : null },
+            CertificateNames.Read(_file.Tls.CertFile)),
         needs: null, cancellationToken);
 
     public async Task<IOperation<RepairPlan>> PrepareAsync(RepairRequest request, CancellationToken cancellationToken) => await PlanAsync(
@@ -21,9 +22,10 @@ internal sealed partial class ClusterConnection
         cluster => new RestartOperation(cluster, request with { Nodes = request.Nodes?.Select(Named).ToArray() }),
         needs: (ManagerCapability.ServerControl, "a restart of PostgreSQL"), cancellationToken);
 
-    public async Task<IOperation<NodeSuspension?>> PrepareAsync(NodeSuspensionRequest request, CancellationToken cancellationToken) => await PlanAsync(
-        cluster => new NodeSuspensionOperation(cluster, request with { Node = Named(request.Node) }),
-        needs: null, cancellationToken);
+    public async Task<IOperation<NodeSuspension?>> PrepareAsync(NodeSuspensionRequest request, CancellationToken cancellationToken) =>
+        await PlanAsync(
+            cluster => new NodeSuspensionOperation(cluster, request with { Node = Named(request.Node) }),
+            needs: null, cancellationToken);
 
     public async Task<IOperation> PrepareAsync(DaemonUpgradeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new DaemonUpgradeOperation(cluster, request),

@@ -55,7 +55,10 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Names of the poolers of the configuration, for completion.</summary>
     public IReadOnlyList<string> PoolerNames => [.. _sites.Last.Config.Poolers.Select(p => p.Name)];
 
-    /// <summary>libpq URI of the way applications take: the first pooler of an application host, else the first of all; to the agents' own database, as their role, with its password of postgres.password_file.</summary>
+    /// <summary>
+    /// libpq URI of the way applications take: the first pooler of an application host, else the first of all; to the agents' own database,
+    /// as their role, with its password of postgres.password_file.
+    /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PoolerNotFound"/>: the configuration has no pooler.</exception>
     public string ClientUri
     {
@@ -63,8 +66,12 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         {
             var pooler = _sites.Last.Config.Poolers.OrderBy(p => p.Node.Length > 0).FirstOrDefault()
                 ?? throw new PgClusterException(Reason.PoolerNotFound, "the configuration has no pooler that clients could use");
-            var password = PasswordFile.Find(SecretFile.ReadLinesOrNone(_file.Postgres.PasswordFile), pooler.Host, pooler.Port, _file.Postgres.Database, _file.Postgres.User);
-            return $"postgresql://{Uri.EscapeDataString(_file.Postgres.User)}{(password is null ? "" : ":" + Uri.EscapeDataString(password))}@{new PrimaryAddress(pooler.Host, pooler.Port).ToHostAndPort()}/{Uri.EscapeDataString(_file.Postgres.Database)}";
+            var password = PasswordFile.Find(
+                SecretFile.ReadLinesOrNone(_file.Postgres.PasswordFile), pooler.Host, pooler.Port, _file.Postgres.Database,
+                _file.Postgres.User);
+            return $"postgresql://{Uri.EscapeDataString(_file.Postgres.User)}"
+                + $"{(password is null ? "" : ":" + Uri.EscapeDataString(password))}@"
+                + $"{new PrimaryAddress(pooler.Host, pooler.Port).ToHostAndPort()}/{Uri.EscapeDataString(_file.Postgres.Database)}";
         }
     }
 
@@ -83,7 +90,9 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     public static ClusterConnection Open(
         string? configFile, IReadOnlyDictionary<string, string>? overrides = null, TimeProvider? time = null, ClientLog? log = null) =>
-        new(ClusterConfiguration.Load(configFile, overrides), time ?? TimeProvider.System, log is null ? NullLoggerFactory.Instance : new ClientLoggerFactory(log));
+        new(
+            ClusterConfiguration.Load(configFile, overrides), time ?? TimeProvider.System,
+            log is null ? NullLoggerFactory.Instance : new ClientLoggerFactory(log));
 
     /// <summary>The cluster at a glance.</summary>
     public async Task<ClusterSummary> GetClusterAsync(CancellationToken cancellationToken)
@@ -109,13 +118,15 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             LockHolder = view.Lock is { Holder: var holder } ? $"{holder.Name}: {holder.Purpose}" : null,
             Automatic = site.Config.Failover.Mode == FailoverMode.Automatic,
             Suspension = suspension,
-            SuspendedNodes = [.. (await site.Observer.SuspendedAsync(cancellationToken)).Values.OrderBy(s => s.Name, StringComparer.Ordinal)],
+            SuspendedNodes =
+                [.. (await site.Observer.SuspendedAsync(cancellationToken)).Values.OrderBy(s => s.Name, StringComparer.Ordinal)],
             ConfigFile = ConfigFile,
         };
     }
 
     /// <summary>
-    /// Whether every acknowledged commit would outlive the loss of each node, or of each failure domain: elections held on paper, by the rule of the real ones.
+    /// Whether every acknowledged commit would outlive the loss of each node, or of each failure domain: elections held on paper, by the
+    /// rule of the real ones.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NoPrimary"/>, or the store does not answer.</exception>
     public async Task<IReadOnlyList<DurabilityVerdict>> TestDurabilityAsync(DurabilityScope scope, CancellationToken cancellationToken)
@@ -134,8 +145,12 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         return Shown(await site.Observer.ObserveNodesAsync(cancellationToken), site);
     }
 
-    /// <summary>The nodes, and the suspension of automatic failover: null when there is none, or etcd does not say so about as fast as the agents answer.</summary>
-    public async Task<(IReadOnlyList<ClusterNode> Nodes, ClusterSuspension? Suspension)> GetNodesAndSuspensionAsync(CancellationToken cancellationToken)
+    /// <summary>
+    /// The nodes, and the suspension of automatic failover: null when there is none, or etcd does not say so about as fast as the agents
+    /// answer.
+    /// </summary>
+    public async Task<(IReadOnlyList<ClusterNode> Nodes, ClusterSuspension? Suspension)> GetNodesAndSuspensionAsync(
+        CancellationToken cancellationToken)
     {
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var reading = FindSuspensionAsync("", force: true, patience.Token);
@@ -145,7 +160,9 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         return (nodes, reading.IsCompletedSuccessfully ? await reading : null);
     }
 
-    /// <summary>Names of the nodes there are now: asks the store, and no agent. While it does not answer they are those that were known last.</summary>
+    /// <summary>
+    /// Names of the nodes there are now: asks the store, and no agent. While it does not answer they are those that were known last.
+    /// </summary>
     public async Task<IReadOnlyList<string>> GetNodeNamesAsync(CancellationToken cancellationToken) =>
         [.. (await _sites.NowAsync(cancellationToken)).Config.Nodes.Select(n => n.Name)];
 
@@ -186,20 +203,30 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>What a restart of a pooler under its clients would find; changes nothing.</summary>
     /// <param name="pooler">A row of <see cref="GetPoolersAsync"/>.</param>
     /// <param name="mayDrop">Whether clients that PgBouncer does not hand over, those under TLS, may be dropped.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/> and others: it may not, and what to do instead.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PreflightFailed"/> and others: it may not, and what to do instead.
+    /// </exception>
     public Task<PoolerRestart> PlanPoolerRestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
         _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: true, cancellationToken);
 
-    /// <summary>Has a new process of the same program take a pooler's connections over from the running one. What was begun comes to its end, also when the caller goes away.</summary>
+    /// <summary>
+    /// Has a new process of the same program take a pooler's connections over from the running one. What was begun comes to its end, also
+    /// when the caller goes away.
+    /// </summary>
     /// <inheritdoc cref="PlanPoolerRestartAsync"/>
     /// <exception cref="PgClusterException">
-    /// As <see cref="PlanPoolerRestartAsync"/>; <see cref="Reason.LockHeld"/>: it is paused; <see cref="Reason.RolledBack"/>: the old process goes on; <see cref="Reason.NeedsOperator"/>: no process does.
+    /// As <see cref="PlanPoolerRestartAsync"/>; <see cref="Reason.LockHeld"/>: it is paused; <see cref="Reason.RolledBack"/>: the old
+    /// process goes on; <see cref="Reason.NeedsOperator"/>: no process does.
     /// </exception>
     public Task<PoolerRestart> RestartPoolerAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
         _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);
 
-    /// <summary>The daemons of the cluster: those of every machine whose agent, or whose proxy with an address, answers. Silent has an error for each that does not.</summary>
-    public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> GetDaemonsAsync(CancellationToken cancellationToken) =>
+    /// <summary>
+    /// The daemons of the cluster: those of every machine whose agent, or whose proxy with an address, answers. Silent has an error for
+    /// each that does not.
+    /// </summary>
+    public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> GetDaemonsAsync(
+        CancellationToken cancellationToken) =>
         await (await _sites.NowAsync(cancellationToken)).Daemons.ListAsync(cancellationToken);
 
     /// <summary>Starts a daemon's program to see whether it could take over from it; the daemon goes on.</summary>
@@ -212,7 +239,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <param name="timeout">How long it may take to end after that.</param>
     /// <param name="cancellationToken">Ends the wait; the daemon ends all the same.</param>
     /// <exception cref="PgClusterException">
-    /// It was not told, and goes on: <see cref="Reason.PlanStale"/>, <see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>. It was told, and has not ended in time: <see cref="Reason.StepTimeout"/>.
+    /// It was not told, and goes on: <see cref="Reason.PlanStale"/>, <see cref="Reason.NotSupportedHere"/>,
+    /// <see cref="Reason.AccessDenied"/>. It was told, and has not ended in time: <see cref="Reason.StepTimeout"/>.
     /// </exception>
     public async Task StopDaemonAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken) =>
         await (await _sites.NowAsync(cancellationToken)).Daemons.StopAsync(daemon, drain, timeout, cancellationToken);
@@ -235,15 +263,18 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         return standing;
     }
 
-    /// <summary>Suspends the automatic failover: it ends by itself. Returns when the leader's guard is off, and its agent can be stopped.</summary>
+    /// <summary>
+    /// Suspends the automatic failover: it ends by itself. Returns when the leader's guard is off, and its agent can be stopped.
+    /// </summary>
     /// <param name="length">For how long: 1 s to 7 days.</param>
     /// <param name="owner">user@host of who asks.</param>
     /// <param name="force">Whether it may take the place of somebody else's suspension.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended it; <see cref="Reason.StepTimeout"/>: it is suspended, and the leader has not heard of it; or why the store does
-    /// not do it.
+    /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended it;
+    /// <see cref="Reason.StepTimeout"/>: it is suspended, and the leader has not heard of it; or why the store does not do it.
     /// </exception>
-    public async Task<ClusterSuspension> SuspendAsync(TimeSpan length, string why, string owner, bool force, CancellationToken cancellationToken)
+    public async Task<ClusterSuspension> SuspendAsync(
+        TimeSpan length, string why, string owner, bool force, CancellationToken cancellationToken)
     {
         var suspension = await Suspension.BeginAsync(_store, _file, owner, why, length, force, _time, cancellationToken);
         var site = await _sites.NowAsync(cancellationToken);
@@ -270,7 +301,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         var ballot = await ElectionBallot.ReadAsync(_store, _file, cancellationToken);
         var verdict = await ballot.VoteAsync(
             site.Config,
-            (node, token) => site.Peers.Node(node.Name).GetStatusAsync(token), ballot.State.Leader?.Node, _ => null, _time, cancellationToken);
+            (node, token) => site.Peers.Node(node.Name).GetStatusAsync(token), ballot.State.Leader?.Node, _ => null, _time,
+            cancellationToken);
         return new ElectionOutlook
         {
             Cluster = site.Config.Name,
@@ -283,29 +315,37 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         };
     }
 
-    /// <summary>Adds the report of an operation that was not run by this connection itself to the history, as far as the store can be reached.</summary>
+    /// <summary>
+    /// Adds the report of an operation that was not run by this connection itself to the history, as far as the store can be reached.
+    /// </summary>
     internal Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(_store, report, _file.Failover.UndoTimeout, _time);
 
     /// <summary>The history, newest first.</summary>
     public async Task<IReadOnlyList<OperationReport>> GetHistoryAsync(CancellationToken cancellationToken) =>
         [.. (await _store.ListAsync(StoreKeys.History, cancellationToken)).Entries
-            .OrderByDescending(e => e.Key, StringComparer.Ordinal).Select(e => OperationHistory.FromJson(e.Value)).OfType<OperationReport>()];
+            .OrderByDescending(e => e.Key, StringComparer.Ordinal).Select(e => OperationHistory.FromJson(e.Value))
+            .OfType<OperationReport>()];
 
     /// <summary>
-    /// The published primary now, then each change, until cancelled; and every split brain with its end, seen by asking the servers themselves. Survives the store's
-    /// restarts; what was missed shows as a gap.
+    /// The published primary now, then each change, until cancelled; and every split brain with its end, seen by asking the servers
+    /// themselves. Survives the store's restarts; what was missed shows as a gap.
     /// </summary>
     /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here; null for nobody.</param>
-    public async IAsyncEnumerable<PrimaryChange> WatchPrimaryAsync(Action<string>? warn, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public async IAsyncEnumerable<PrimaryChange> WatchPrimaryAsync(
+        Action<string>? warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
-        await foreach (var change in new PrimaryWatch(_store, site.Servers, _file, site.Config, _time).ReadAsync(warn ?? (static _ => { }), cancellationToken))
+        await foreach (var change in new PrimaryWatch(_store, site.Servers, _file, site.Config, _time)
+            .ReadAsync(warn ?? (static _ => { }), cancellationToken))
         {
             yield return change;
         }
     }
 
-    /// <summary>How the cluster stands now, then everything that happens to it, until cancelled. Survives the store's restarts; what was missed shows as a gap.</summary>
+    /// <summary>
+    /// How the cluster stands now, then everything that happens to it, until cancelled. Survives the store's restarts; what was missed
+    /// shows as a gap.
+    /// </summary>
     public async IAsyncEnumerable<ClusterEvent> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (var change in new ClusterWatch(_store, _file, _time).ReadAsync(cancellationToken))
@@ -315,34 +355,38 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval; returns what was changed. With <see cref="RoleAdjustmentRequest.PlanOnly"/> nothing is changed, and the plan says
-    /// what would be.
+    /// Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval; returns what was changed. With
+    /// <see cref="RoleAdjustmentRequest.PlanOnly"/> nothing is changed, and the plan says what would be.
     /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.NoPrimary"/>: nobody leads. <see cref="Reason.InvalidConfiguration"/>: the roles are the operator's (synchronous.mode manual). <see cref="Reason.PlanStale"/>: the leader has changed meanwhile.
+    /// <see cref="Reason.NoPrimary"/>: nobody leads. <see cref="Reason.InvalidConfiguration"/>: the roles are the operator's
+    /// (synchronous.mode manual). <see cref="Reason.PlanStale"/>: the leader has changed meanwhile.
     /// </exception>
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
         Require(ManagerCapability.ReplicationControl, "a role adjustment");
         var site = await _sites.NowAsync(cancellationToken);
         var leader = await _store.GetLeaderAsync(cancellationToken)
-            ?? throw new PgClusterException(Reason.NoPrimary, "nobody leads, and without a leader there is nobody whose standbys could be chosen");
+            ?? throw new PgClusterException(
+                Reason.NoPrimary, "nobody leads, and without a leader there is nobody whose standbys could be chosen");
         return await site.Peers.Node(leader.Node).AdjustRolesAsync(request, cancellationToken);
     }
 
     /// <summary>
-    /// Waits until all of the nodes are what is asked for at the same time, and gives them as they are then. Looks about twice a second; the nodes may be down, and so may etcd, until
-    /// the time is over.
+    /// Waits until all of the nodes are what is asked for at the same time, and gives them as they are then. Looks about twice a second;
+    /// the nodes may be down, and so may etcd, until the time is over.
     /// </summary>
     /// <param name="names">The nodes; null for all there are, at each look anew.</param>
     /// <param name="condition">What for.</param>
     /// <param name="timeout">How long: 1 ms to 7 days.</param>
     /// <param name="looked">Told after each look what each node lacks; null for nobody.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.NodeNotReady"/>, saying of each node that is missing what it lacks; <see cref="Reason.NodeNotFound"/>; <see cref="Reason.InvalidArgument"/>.
+    /// <see cref="Reason.NodeNotReady"/>, saying of each node that is missing what it lacks; <see cref="Reason.NodeNotFound"/>;
+    /// <see cref="Reason.InvalidArgument"/>.
     /// </exception>
     public async Task<IReadOnlyList<ClusterNode>> WaitForNodesAsync(
-        IReadOnlyCollection<string>? names, NodeCondition condition, TimeSpan timeout, Action<IReadOnlyList<NodeReadiness>>? looked, CancellationToken cancellationToken)
+        IReadOnlyCollection<string>? names, NodeCondition condition, TimeSpan timeout, Action<IReadOnlyList<NodeReadiness>>? looked,
+        CancellationToken cancellationToken)
     {
         if (names is not null)
         {
@@ -350,7 +394,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             names = [.. names.Select(config.NodeNamed)];
         }
 
-        var view = await new ReadinessWait(LookAsync, _time).RunAsync(names, condition, timeout, looked ?? (static _ => { }), cancellationToken);
+        var view = await new ReadinessWait(LookAsync, _time)
+            .RunAsync(names, condition, timeout, looked ?? (static _ => { }), cancellationToken);
         return Shown(view.Nodes.Where(n => names?.Contains(n.Name) ?? true), _sites.Last);
 
         async Task<ReadinessSnapshot> LookAsync(CancellationToken token)

@@ -9,7 +9,8 @@ namespace PgCluster.Client;
 /// <param name="Entries">In order of time.</param>
 /// <param name="Notes">What is missing in them, and why.</param>
 /// <param name="Failures">One for each node that gave no answer.</param>
-internal sealed record ClusterLog(IReadOnlyList<ClusterLogEntry> Entries, IReadOnlyList<string> Notes, IReadOnlyList<PgClusterException> Failures);
+internal sealed record ClusterLog(
+    IReadOnlyList<ClusterLogEntry> Entries, IReadOnlyList<string> Notes, IReadOnlyList<PgClusterException> Failures);
 
 /// <summary>Asks all machines of a cluster at once for what only they can say.</summary>
 internal sealed class ClusterDiagnostics
@@ -20,7 +21,8 @@ internal sealed class ClusterDiagnostics
     private readonly GrpcClusterPeers _peers;
     private readonly TimeProvider _time;
 
-    internal ClusterDiagnostics(ClusterConfig config, GrpcClusterPeers peers, TimeProvider time) => (_config, _peers, _time) = (config, peers, time);
+    internal ClusterDiagnostics(ClusterConfig config, GrpcClusterPeers peers, TimeProvider time) =>
+        (_config, _peers, _time) = (config, peers, time);
 
     /// <summary>The names of the nodes.</summary>
     public IReadOnlyList<string> Nodes => [.. _config.Nodes.Select(n => n.Name)];
@@ -29,17 +31,23 @@ internal sealed class ClusterDiagnostics
     public IReadOnlyList<string> Receivers => [.. _config.Notifications.Select(n => n.Name)];
 
     /// <summary>What some of <see cref="Nodes"/> logged in a span of time.</summary>
-    public async Task<ClusterLog> GetLogAsync(IEnumerable<string> nodes, IReadOnlyList<LogSource> sources, DateTimeOffset since, DateTimeOffset until, CancellationToken cancellationToken)
+    public async Task<ClusterLog> GetLogAsync(
+        IEnumerable<string> nodes, IReadOnlyList<LogSource> sources, DateTimeOffset since, DateTimeOffset until,
+        CancellationToken cancellationToken)
     {
         var logs = await Task.WhenAll(nodes.SelectMany(_ => sources.Distinct(), ReadAsync));
-        return new([.. logs.SelectMany(l => l.Entries).OrderBy(e => e.Time)], [.. logs.SelectMany(l => l.Notes)], [.. logs.SelectMany(l => l.Failures).DistinctBy(e => e.Target)]);
+        return new(
+            [.. logs.SelectMany(l => l.Entries).OrderBy(e => e.Time)], [.. logs.SelectMany(l => l.Notes)],
+            [.. logs.SelectMany(l => l.Failures).DistinctBy(e => e.Target)]);
 
         async Task<ClusterLog> ReadAsync(string node, LogSource source)
         {
             try
             {
                 var (lines, notes) = await Agent(node, Budget).GetLogAsync(source, since, until, cancellationToken);
-                return new([.. lines.Select(l => new ClusterLogEntry(_config.Name, node, l.Time, source, l.Level, l.Message))], [.. notes.Select(note => $"{node}: {note}")], []);
+                return new(
+                    [.. lines.Select(l => new ClusterLogEntry(_config.Name, node, l.Time, source, l.Level, l.Message))],
+                    [.. notes.Select(note => $"{node}: {note}")], []);
             }
             catch (PgClusterException e)
             {
@@ -54,7 +62,8 @@ internal sealed class ClusterDiagnostics
         string? error;
         try
         {
-            error = await Agent(node, Budget + _config.Notifications.Single(n => n.Name == receiver).Timeout).TestNotificationAsync(receiver, cancellationToken);
+            error = await Agent(node, Budget + _config.Notifications.Single(n => n.Name == receiver).Timeout)
+                .TestNotificationAsync(receiver, cancellationToken);
         }
         catch (PgClusterException e)
         {
@@ -72,7 +81,8 @@ internal sealed class ClusterDiagnostics
             return [];
         }
 
-        var hosts = _config.Nodes.Select(n => (n.Name, Address: n.Agent)).Concat(_config.Poolers.Select(p => (p.Name, Address: p.Keeper))).DistinctBy(h => h.Address);
+        var hosts = _config.Nodes.Select(n => (n.Name, Address: n.Agent)).Concat(_config.Poolers.Select(p => (p.Name, Address: p.Keeper)))
+            .DistinctBy(h => h.Address);
         var theirs = await Task.WhenAll(hosts.Select(h => ReadAsync(h.Name, h.Address)));
         return CertificateCheckup.Run([.. theirs.SelectMany(files => files), .. own], _time.GetUtcNow());
 
@@ -80,7 +90,9 @@ internal sealed class ClusterDiagnostics
         {
             try
             {
-                return (await _peers.DiagnosticsAt(address, name, _config.Failover.HealthCheckTimeout).GetCertificatesAsync(cancellationToken)).Select(file => (name, file));
+                return (await _peers.DiagnosticsAt(address, name, _config.Failover.HealthCheckTimeout)
+                    .GetCertificatesAsync(cancellationToken))
+                    .Select(file => (name, file));
             }
             catch (PgClusterException)
             {
@@ -90,5 +102,6 @@ internal sealed class ClusterDiagnostics
         }
     }
 
-    private GrpcDiagnostics Agent(string node, TimeSpan budget) => _peers.DiagnosticsAt(_config.Nodes.Single(n => n.Name == node).Agent, $"the agent of {node}", budget);
+    private GrpcDiagnostics Agent(string node, TimeSpan budget) =>
+        _peers.DiagnosticsAt(_config.Nodes.Single(n => n.Name == node).Agent, $"the agent of {node}", budget);
 }

@@ -18,7 +18,8 @@ internal sealed class ClusterSite : IAsyncDisposable
         Observer = new ClusterObserver(Scope);
         Daemons = new DaemonControl(Peers, new DaemonObserver(Peers, config, time), time);
 
-        // The budget of asking an agent and not that of the observers: a process that has only just begun is slow at its first call, and would call everybody dead.
+        // The budget of asking an agent and not that of the observers: a process that has only just begun is slow at its first call, and
+        // would call everybody dead.
         Prober = new NodeProber(Peers, config, config.Failover.HealthCheckTimeout, time);
         Health = new HealthReader(store, config, time);
         Servers = new ServerProbe(config, time);

@@ -4,8 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Client;
 
 /// <summary>
-/// The cluster as its nodes are now: looks at the members in the store before each use. While the store does not answer, the nodes are those that were known last, and it
-/// is not asked again for a moment, so that whoever can do without it does not wait each time.
+/// The cluster as its nodes are now: looks at the members in the store before each use. While the store does not answer, the nodes are
+/// those that were known last, and it is not asked again for a moment, so that whoever can do without it does not wait each time.
 /// </summary>
 internal sealed class ClusterSites : IAsyncDisposable
 {

@@ -5,7 +5,9 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Client;
 
-/// <summary>A configuration to be written: what every cluster has to say for itself. Addresses are name=host:port, name=host or just a host.</summary>
+/// <summary>
+/// A configuration to be written: what every cluster has to say for itself. Addresses are name=host:port, name=host or just a host.
+/// </summary>
 internal sealed record ConfigurationDraft
 {
     public required string Name { get; init; }
@@ -25,7 +27,9 @@ internal sealed record ConfigurationDraft
     /// <summary>Port of the agents' HTTP endpoints on each node.</summary>
     public required int HttpPort { get; init; }
 
-    /// <summary>The effective configuration as commented TOML: these values and <paramref name="options"/>, then the environment, then the defaults.</summary>
+    /// <summary>
+    /// The effective configuration as commented TOML: these values and <paramref name="options"/>, then the environment, then the defaults.
+    /// </summary>
     /// <param name="options">Other options, by their path.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>, <see cref="Reason.InvalidArgument"/>.</exception>
     public string Compose(IReadOnlyDictionary<string, string> options)
@@ -38,14 +42,18 @@ internal sealed record ConfigurationDraft
         var toml = new StringBuilder();
         foreach (var node in nodes)
         {
-            toml.Append(CultureInfo.InvariantCulture, $"[[nodes]]\nname = {TomlText.Quote(node.Name)}\nhost = {TomlText.Quote(node.Host)}\nport = {node.Port}\n");
+            toml.Append(
+                CultureInfo.InvariantCulture,
+                $"[[nodes]]\nname = {TomlText.Quote(node.Name)}\nhost = {TomlText.Quote(node.Host)}\nport = {node.Port}\n");
             toml.Append(CultureInfo.InvariantCulture, $"agent = {Address(node.Host, AgentPort)}\nhttp = {Address(node.Host, HttpPort)}\n");
         }
 
         foreach (var pooler in poolers)
         {
             var beside = Array.Find(nodes, n => n.Host == pooler.Host);
-            toml.Append(CultureInfo.InvariantCulture, $"[[poolers]]\nname = {TomlText.Quote(pooler.Name)}\nhost = {TomlText.Quote(pooler.Host)}\nport = {pooler.Port}\n");
+            toml.Append(
+                CultureInfo.InvariantCulture,
+                $"[[poolers]]\nname = {TomlText.Quote(pooler.Name)}\nhost = {TomlText.Quote(pooler.Host)}\nport = {pooler.Port}\n");
             toml.Append(beside is null ? $"keeper = {Address(pooler.Host, AgentPort)}\n" : $"node = {TomlText.Quote(beside.Name)}\n");
         }
 
@@ -84,11 +92,17 @@ internal sealed record ConfigurationDraft
             var equals = text.IndexOf('=', StringComparison.Ordinal);
             var name = equals < 0 ? null : text[..equals];
             var address = text[(equals + 1)..];
-            var place = HostPort.IsHost(address) ? new HostPort(address, port) : HostPort.TryParse(address.EndsWith(']') ? string.Create(CultureInfo.InvariantCulture, $"{address}:{port}") : address);
+            var place = HostPort.IsHost(address)
+                ? new HostPort(address, port)
+                : HostPort.TryParse(address.EndsWith(']') ? string.Create(CultureInfo.InvariantCulture, $"{address}:{port}") : address);
             return place is not null && name is not ""
                 ? new Place(name ?? place.Host, place.Host, place.Port)
                 : throw new PgClusterException(
-                    Reason.InvalidArgument, $"'{text}' is not {what}; expected name=host:port, name=host or a host, for example pg01=10.0.0.1:5432.") { Target = text };
+                    Reason.InvalidArgument,
+                    $"'{text}' is not {what}; expected name=host:port, name=host or a host, for example pg01=10.0.0.1:5432.")
+                {
+                    Target = text
+                };
         }
     }
 }

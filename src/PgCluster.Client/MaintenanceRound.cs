@@ -4,8 +4,8 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Client;
 
 /// <summary>
-/// Work on nodes, one at a time: out of service, drain, work, wait, back into service. It holds the cluster's lock only while it drains a node,
-/// so the work may be an operation itself.
+/// Work on nodes, one at a time: out of service, drain, work, wait, back into service. It holds the cluster's lock only while it drains a
+/// node, so the work may be an operation itself.
 /// </summary>
 /// <param name="names">The nodes, spelled as the cluster has them.</param>
 internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<string> names, TimeProvider time)
@@ -18,7 +18,9 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     /// <summary>The limit of each wait: 1 second to 7 days.</summary>
     public required TimeSpan Timeout { get; init; }
 
-    /// <summary>A node is only back once its agent is a new process. A host that was told to reboot looks healthy for some more seconds.</summary>
+    /// <summary>
+    /// A node is only back once its agent is a new process. A host that was told to reboot looks healthy for some more seconds.
+    /// </summary>
     public bool WaitsForRestart { get; init; }
 
     /// <summary>Test writers on the clients' route; 0 for none.</summary>
@@ -58,14 +60,17 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             [
                 .. plan.Steps,
                 new(0, "work", "run the script block, without a time limit", name, 0, ""),
-                new(0, "wait", $"wait until {name} {(WaitsForRestart ? "has restarted and " : "")}replicates again", name, Timeout.TotalSeconds, ""),
+                new(
+                    0, "wait", $"wait until {name} {(WaitsForRestart ? "has restarted and " : "")}replicates again", name,
+                    Timeout.TotalSeconds, ""),
                 new(0, "resume", $"put {name} back into service, and wait until it is ready", name, Timeout.TotalSeconds, ""),
             ]);
         }
 
         var moves = nodes is [.., { Role: NodeRole.Primary } primary] ? $", and move the primary away from {primary.Name}" : "";
         return (
-            $"Take {string.Join(", then ", nodes.Select(n => n.Name))} of cluster '{cluster.Name}' out of service and back{moves}: {Suspension.Why}",
+            $"Take {string.Join(", then ", nodes.Select(n => n.Name))} of cluster '{cluster.Name}' out of service and back{moves}: "
+                + $"{Suspension.Why}",
             [.. steps.Select((step, i) => step with { Number = i + 1 })]);
     }
 
@@ -74,13 +79,16 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     /// <param name="report">Takes the result of each node that was begun.</param>
     /// <param name="cancellationToken">Ends the round; a node that is out of service stays so.</param>
     /// <exception cref="PgClusterException">A node failed; those after it were not touched.</exception>
-    public async Task RunAsync(Func<ClusterNode, Task<IReadOnlyList<object>>> work, Func<NodeMaintenance, Task> report, CancellationToken cancellationToken)
+    public async Task RunAsync(
+        Func<ClusterNode, Task<IReadOnlyList<object>>> work, Func<NodeMaintenance, Task> report, CancellationToken cancellationToken)
     {
         // The order is made anew each time: roles change as nodes leave and return.
         while (_left.Count > 0 && await LeftAsync(cancellationToken) is [var node, ..])
         {
             _left.Remove(node.Name);
-            var meter = Writers > 0 ? await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = Writers }, cancellationToken) : null;
+            var meter = Writers > 0
+                ? await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = Writers }, cancellationToken)
+                : null;
             try
             {
                 var began = time.GetTimestamp();
@@ -125,15 +133,22 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         try
         {
             var agent = WaitsForRestart
-                ? await AgentOfAsync(name, cancellationToken) ?? throw new PgClusterException(Reason.AgentUnreachable, "its agent does not say when it started")
+                ? await AgentOfAsync(name, cancellationToken)
+                    ?? throw new PgClusterException(Reason.AgentUnreachable, "its agent does not say when it started")
                 : default;
             var drained = await DrainAsync(name, cancellationToken);
-            result = result with { NewPrimary = drained.NewPrimary == drained.OldPrimary ? null : drained.NewPrimary, PausedSeconds = drained.PausedSeconds ?? 0 };
+            result = result with
+            {
+                NewPrimary = drained.NewPrimary == drained.OldPrimary ? null : drained.NewPrimary,
+                PausedSeconds = drained.PausedSeconds ?? 0
+            };
             isOut = drained.Outcome == OperationOutcome.Succeeded;
             cancellationToken.ThrowIfCancellationRequested();
             if (!isOut)
             {
-                var reason = drained.Outcome == OperationOutcome.NeedsOperator ? Reason.NeedsOperator : drained.ErrorReason ?? Reason.RolledBack;
+                var reason = drained.Outcome == OperationOutcome.NeedsOperator
+                    ? Reason.NeedsOperator
+                    : drained.ErrorReason ?? Reason.RolledBack;
                 throw new PgClusterException(reason, $"it was not drained: {drained.Error}") { Report = drained, Remedy = drained.Remedy };
             }
 
@@ -143,7 +158,9 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             {
                 await UntilAsync(
                     name,
-                    async () => await AgentOfAsync(name, cancellationToken) is { } now && now != agent ? null : new(Reason.NodeNotReady, "its agent has not restarted"),
+                    async () => await AgentOfAsync(name, cancellationToken) is { } now && now != agent
+                        ? null
+                        : new(Reason.NodeNotReady, "its agent has not restarted"),
                     cancellationToken);
             }
 
@@ -165,12 +182,18 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         catch (PgClusterException e)
         {
             var untouched = _left.Count > 0 ? $" Not begun: {string.Join(", ", _left.Order(StringComparer.Ordinal))}." : "";
-            var message = $"The maintenance of '{cluster.Name}' stopped at {name}{(isOut ? ", which stays out of service" : "")}: {e.Message.TrimEnd('.')}.{untouched}";
-            var remedy = isOut ? $"Repair {name}, run Resume-PgClusterNode {name}, then Invoke-PgMaintenance for the remaining nodes." : e.Remedy;
-            return (result with { Error = e.Message }, new PgClusterException(e.Reason, message, e.InnerException) { Target = name, Report = e.Report, Remedy = remedy });
+            var message =
+                $"The maintenance of '{cluster.Name}' stopped at {name}{(isOut ? ", which stays out of service" : "")}: "
+                    + $"{e.Message.TrimEnd('.')}.{untouched}";
+            var remedy = isOut
+                ? $"Repair {name}, run Resume-PgClusterNode {name}, then Invoke-PgMaintenance for the remaining nodes."
+                : e.Remedy;
+            return (result with { Error = e.Message },
+                new PgClusterException(e.Reason, message, e.InnerException) { Target = name, Report = e.Report, Remedy = remedy });
         }
 
-        Task WaitAsync(NodeCondition condition) => cluster.WaitForNodesAsync([name], condition, Timeout, nodes => Progress(nodes[0].ToString()), cancellationToken);
+        Task WaitAsync(NodeCondition condition) =>
+            cluster.WaitForNodesAsync([name], condition, Timeout, nodes => Progress(nodes[0].ToString()), cancellationToken);
     }
 
     private async Task<OperationReport> DrainAsync(string name, CancellationToken cancellationToken)
@@ -196,7 +219,8 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     {
         var nodes = (await cluster.GetNodesAsync(cancellationToken)).Where(n => _left.Contains(n.Name)).ToList();
         return nodes.Find(n => n.Suspended is not null) is { } suspended
-            ? throw new PgClusterException(Reason.PreflightFailed, $"The maintenance would put {suspended.Name} back into service, but it was {suspended.Suspended}")
+            ? throw new PgClusterException(
+                Reason.PreflightFailed, $"The maintenance would put {suspended.Name} back into service, but it was {suspended.Suspended}")
             {
                 Target = suspended.Name,
                 Remedy = $"Leave it out, or run Resume-PgClusterNode {suspended.Name} first.",
@@ -206,7 +230,8 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
 
     /// <summary>Which process a node's agent is; null when it does not answer. After a reboot the pid alone may be the same.</summary>
     private async Task<(int Pid, DateTimeOffset StartedAt)?> AgentOfAsync(string name, CancellationToken cancellationToken) =>
-        (await cluster.GetDaemonsAsync(cancellationToken)).Daemons.FirstOrDefault(d => d.Name == $"supervise-{name}" && d.State == DaemonState.Running) is { } agent
+        (await cluster.GetDaemonsAsync(cancellationToken))
+            .Daemons.FirstOrDefault(d => d.Name == $"supervise-{name}" && d.State == DaemonState.Running) is { } agent
             ? (agent.Pid, agent.StartedAt)
             : null;
 
@@ -217,7 +242,8 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         {
             if (time.GetElapsedTime(began) >= Timeout)
             {
-                throw new PgClusterException(found.Reason, $"after {DurationText.Format(Timeout)}, {found.Message}") { Remedy = found.Remedy };
+                throw new PgClusterException(
+                    found.Reason, $"after {DurationText.Format(Timeout)}, {found.Message}") { Remedy = found.Remedy };
             }
 
             Progress($"{name}: {found.Message}");

@@ -30,7 +30,9 @@ internal static class OfflineRolePlan
 
     /// <summary>Reads one member from its fields.</summary>
     /// <param name="fields">Names and values.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a field is not known or has no value that it can have.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: a field is not known or has no value that it can have.
+    /// </exception>
     public static RoleMember Read(IEnumerable<KeyValuePair<string, object?>> fields) => RoleMemberReader.Read(fields);
 
     /// <summary>A node of a cluster as one look at it shows it.</summary>
@@ -38,9 +40,12 @@ internal static class OfflineRolePlan
 
     /// <param name="handover">The member that is to leave; null to balance the cluster.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.NoPrimary"/>, <see cref="Reason.SplitBrain"/>, <see cref="Reason.NodeNotFound"/>: these members make no cluster that could be planned for.
+    /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.NoPrimary"/>, <see cref="Reason.SplitBrain"/>,
+    /// <see cref="Reason.NodeNotFound"/>: these members make no cluster that could be planned for.
     /// </exception>
     public static RolePlan Plan(IReadOnlyList<RoleMember> members, RoleRequest request, string? handover) =>
-        handover is null ? RolePlanner.Balance(members, request) : RolePlanner.Handover(members, request, members.Select(m => m.Name).OrderBy(n => n != handover)
-            .FirstOrDefault(n => n.Equals(handover, StringComparison.OrdinalIgnoreCase), handover));
+        handover is null
+            ? RolePlanner.Balance(members, request)
+            : RolePlanner.Handover(members, request, members.Select(m => m.Name).OrderBy(n => n != handover)
+                .FirstOrDefault(n => n.Equals(handover, StringComparison.OrdinalIgnoreCase), handover));
 }

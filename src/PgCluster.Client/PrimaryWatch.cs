@@ -9,7 +9,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Client;
 
 /// <summary>
-/// The published primary from etcd and the split brains from the servers themselves, as one stream. Neither waits for the other: the servers are asked also while etcd is away.
+/// The published primary from etcd and the split brains from the servers themselves, as one stream. Neither waits for the other: the
+/// servers are asked also while etcd is away.
 /// </summary>
 /// <param name="probe">The way to the servers.</param>
 /// <param name="file">The cluster as its file has it; the members in the store are laid over it.</param>
@@ -25,10 +26,13 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
 
     /// <summary>The published primary now, then everything that happens, until cancelled.</summary>
     /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here.</param>
-    public async IAsyncEnumerable<PrimaryChange> ReadAsync(Action<string> warn, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public async IAsyncEnumerable<PrimaryChange> ReadAsync(
+        Action<string> warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var merged = Channel.CreateBounded<PrimaryChange>(new BoundedChannelOptions(Capacity) { SingleReader = true });
-        var changes = Loops.MergeAsync(merged, stop => [TrackPrimaryAsync(merged, warn, stop), TrackMembersAsync(stop), TrackServersAsync(merged, warn, stop)], cancellationToken);
+        var changes = Loops.MergeAsync(
+            merged, stop => [TrackPrimaryAsync(merged, warn, stop), TrackMembersAsync(stop), TrackServersAsync(merged, warn, stop)],
+            cancellationToken);
         await foreach (var change in changes)
         {
             yield return change;
@@ -58,14 +62,17 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
         }
     }
 
-    /// <summary>Keeps the nodes at hand: etcd is most likely to falter just when the primary changes. Its errors are told with the primary's.</summary>
-    private Task TrackMembersAsync(CancellationToken cancellationToken) => new KeyLoop(store, StoreKeys.Members, isPrefix: true, file.Agent.KeyRetryInterval, time, _ => { }).RunAsync(
-        async _ =>
-        {
-            _now = MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken));
-            _membersChanged.Writer.TryWrite(true);
-        },
-        cancellationToken);
+    /// <summary>
+    /// Keeps the nodes at hand: etcd is most likely to falter just when the primary changes. Its errors are told with the primary's.
+    /// </summary>
+    private Task TrackMembersAsync(CancellationToken cancellationToken) =>
+        new KeyLoop(store, StoreKeys.Members, isPrefix: true, file.Agent.KeyRetryInterval, time, _ => { }).RunAsync(
+            async _ =>
+            {
+                _now = MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken));
+                _membersChanged.Writer.TryWrite(true);
+            },
+            cancellationToken);
 
     /// <summary>The split brains: whenever the cluster has other nodes, these are looked at.</summary>
     private async Task TrackServersAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
@@ -91,7 +98,10 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
         }
     }
 
-    /// <summary>The node at an address. etcd is asked only about an address that no known node has: news of the primary may overtake that of its node.</summary>
+    /// <summary>
+    /// The node at an address. etcd is asked only about an address that no known node has: news of the primary may overtake that of its
+    /// node.
+    /// </summary>
     private async Task<string?> NameOfAsync(PrimaryAddress address, CancellationToken cancellationToken)
     {
         try

@@ -21,7 +21,8 @@ internal static class StoreOptions
             ReadPassword = etcd.User.Length > 0 ? SecretFile.Reader(etcd.PasswordFile) : null,
             Author = CertificateNames.Read(config.Tls.CertFile)?[0],
             Tls = etcd.CaFile.Length > 0
-                ? new GrpcTlsOptions(etcd.CaFile, etcd.CertFile.Length > 0 ? etcd.CertFile : null, etcd.KeyFile.Length > 0 ? etcd.KeyFile : null)
+                ? new GrpcTlsOptions(
+                    etcd.CaFile, etcd.CertFile.Length > 0 ? etcd.CertFile : null, etcd.KeyFile.Length > 0 ? etcd.KeyFile : null)
                 : null,
             Timeout = etcd.Timeout,
             ConnectTimeout = etcd.DialTimeout,

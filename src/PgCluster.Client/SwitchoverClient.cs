@@ -7,7 +7,8 @@ using PgCluster.Switchover;
 namespace PgCluster.Client;
 
 /// <summary>
-/// The two databases of a switchover: everything cmdlets and the command line do with them goes through here. Errors are <see cref="PgClusterException"/>.
+/// The two databases of a switchover: everything cmdlets and the command line do with them goes through here. Errors are
+/// <see cref="PgClusterException"/>.
 /// </summary>
 internal sealed class SwitchoverClient : IAsyncDisposable
 {
@@ -54,15 +55,16 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
     /// <summary>Prepares both databases and remembers what is to be moved and how. Repeating it changes the options.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StaleDatabase"/>: the source was switched away from already; <see cref="Reason.SwitchoverNotReady"/>: a run is in progress;
-    /// <see cref="Reason.PreflightFailed"/>: the two are the same database, or the move's tables would stop a subscriber.
+    /// <see cref="Reason.StaleDatabase"/>: the source was switched away from already; <see cref="Reason.SwitchoverNotReady"/>: a run is in
+    /// progress; <see cref="Reason.PreflightFailed"/>: the two are the same database, or the move's tables would stop a subscriber.
     /// </exception>
     public async Task<SwitchoverStatus> DefineAsync(SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
         // Neither a subscription nor the schema is tried here.
-        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken);
+        var facts = await _away.ReadFactsAsync(
+            options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken);
         if (facts.SameDatabase)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {Source}");
@@ -79,7 +81,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             switch (row?.Pointer)
             {
                 case SwitchoverPointer.UseNextDb:
-                    throw new PgClusterException(Reason.StaleDatabase, $"{Source} was switched over already: switchover state is use_next_db");
+                    throw new PgClusterException(
+                        Reason.StaleDatabase, $"{Source} was switched over already: switchover state is use_next_db");
                 case SwitchoverPointer.InProgress:
                     throw new PgClusterException(Reason.SwitchoverNotReady, $"a switchover of {Source} is in progress");
                 default:
@@ -92,13 +95,19 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             {
                 throw new PgClusterException(
                     Reason.SwitchoverNotReady,
-                    $"{Source} still keeps its changes for the way back of switchover {earlier}: end that one with Complete-PgSwitchover first. "
-                    + $"If its other database is gone, drop the schema {SwitchoverObjects.Schema} here, and the slot and publication whose names end in {earlier:n}");
+                    $"{Source} still keeps its changes for the way back of switchover {earlier}: "
+                    + $"end that one with Complete-PgSwitchover first. "
+                    + $"If its other database is gone, drop the schema {SwitchoverObjects.Schema} here, and the slot and publication whose "
+                    + $"names end in {earlier:n}");
             }
 
             if (row is not null && _away.InterruptedIn(row) is { } before)
             {
-                definition = definition with { Engine = options.Engine == SwitchoverEngine.Auto ? before.Engine : options.Engine, TargetId = before.TargetId };
+                definition = definition with
+                {
+                    Engine = options.Engine == SwitchoverEngine.Auto ? before.Engine : options.Engine,
+                    TargetId = before.TargetId
+                };
                 if (definition.GoesOnWith(before) && await _away.LeadsToTargetAsync(before, cancellationToken))
                 {
                     return await SwitchoverObjects.DefineAsync(source, row.RunId, definition.ToJson(), cancellationToken);
@@ -122,8 +131,12 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         }
     }
 
-    /// <summary>Compares the definitions of the two databases and, as far as the options say, their rows. No move has to be prepared.</summary>
-    /// <exception cref="PgClusterException">A database cannot be read, both are the same, or a schema or pattern matches nothing.</exception>
+    /// <summary>
+    /// Compares the definitions of the two databases and, as far as the options say, their rows. No move has to be prepared.
+    /// </summary>
+    /// <exception cref="PgClusterException">
+    /// A database cannot be read, both are the same, or a schema or pattern matches nothing.
+    /// </exception>
     public async Task<IReadOnlyList<DatabaseDifference>> CompareAsync(SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog }, cancellationToken);
@@ -140,11 +153,16 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         ];
     }
 
-    /// <summary>Looks at both databases and makes the plan. Changes nothing. An observer of the run that takes progress is told how far the copy is.</summary>
+    /// <summary>
+    /// Looks at both databases and makes the plan. Changes nothing. An observer of the run that takes progress is told how far the copy is.
+    /// </summary>
     public async Task<IOperation> PrepareAsync(MoveRequest request, CancellationToken cancellationToken)
     {
-        var (definition, way, checks) = await (request.Rollback ? CheckRollbackAsync(cancellationToken) : CheckAsync(request.Options, cancellationToken));
-        var move = new DatabaseMove(definition, _limits, ct => OpenAsync(definition, request.Cluster(), request.Actor, ct), _time, request.Why, request.Actor);
+        var (definition, way, checks) = await (request.Rollback
+            ? CheckRollbackAsync(cancellationToken)
+            : CheckAsync(request.Options, cancellationToken));
+        var move = new DatabaseMove(
+            definition, _limits, ct => OpenAsync(definition, request.Cluster(), request.Actor, ct), _time, request.Why, request.Actor);
         move.Decide(way.Databases.SourceUri.ToString(), way.Databases.TargetUri.ToString(), checks);
         return move;
     }
@@ -185,12 +203,14 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             LastStatus = view.State == SwitchoverState.Done ? "" : words,
             LastError = flow is { Status: not CheckStatus.Passed } ? $"{flow.Evidence} -- {flow.Remedy}"
                 : source.IsOpenedEarly || target.IsOpenedEarly ? BothTakeWrites
-                : stopped.Count > 0 ? $"an interrupted run did not restore this: {string.Join("; ", stopped)} -- ALTER SUBSCRIPTION … ENABLE"
+                : stopped.Count > 0
+                    ? $"an interrupted run did not restore this: {string.Join("; ", stopped)} -- ALTER SUBSCRIPTION … ENABLE"
                 : view.LastError,
             Progress = view.IsRunning ? progress : null,
             SourceVersion = sourceVersion,
             TargetVersion = targetVersion,
-            Nodes = StatusAggregator.Aggregate(view, connections.Concat(others).Where(c => !IsOwn(c.ApplicationName)), source.DbId, target.DbId, _time.GetUtcNow()),
+            Nodes = StatusAggregator.Aggregate(
+                view, connections.Concat(others).Where(c => !IsOwn(c.ApplicationName)), source.DbId, target.DbId, _time.GetUtcNow()),
             Options = definition.Options,
         };
 
@@ -202,15 +222,18 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     public async Task StopAsync(string why, CancellationToken cancellationToken)
     {
         var (source, _) = await _away.RequireAsync(cancellationToken);
-        var cancel = new SwitchoverMessage(Guid.NewGuid(), _node, SwitchoverMessageType.Cancel, Guid.Empty, SwitchoverMessageText.OfText(why));
+        var cancel = new SwitchoverMessage(
+            Guid.NewGuid(), _node, SwitchoverMessageType.Cancel, Guid.Empty, SwitchoverMessageText.OfText(why));
         await Next(source).Log.AppendAsync(cancel, cancellationToken);
     }
 
     /// <summary>
-    /// Makes the switchover ready to begin anew: calls off what runs, waits until it has really stopped, and removes what it left behind on both sides:
-    /// what keeps and carries changes, the rows it copied, and the schema when it brought that over.
+    /// Makes the switchover ready to begin anew: calls off what runs, waits until it has really stopped, and removes what it left behind on
+    /// both sides: what keeps and carries changes, the rows it copied, and the schema when it brought that over.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.StaleDatabase"/>: the pointer is flipped; the way back is a rollback.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.StaleDatabase"/>: the pointer is flipped; the way back is a rollback.
+    /// </exception>
     public async Task ResetAsync(CancellationToken cancellationToken)
     {
         var (source, target) = await _away.RequireAsync(cancellationToken);
@@ -219,7 +242,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             // A leader would say hello before it is refused, and the log would no longer say that the switchover is done.
             throw new PgClusterException(
                 Reason.StaleDatabase,
-                "the application was switched over already: Start-PgSwitchover -Rollback takes the way back, Complete-PgSwitchover ends it");
+                "the application was switched over already: Start-PgSwitchover -Rollback takes the way back, "
+                    + "Complete-PgSwitchover ends it");
         }
 
         await using (var leader = _away.NewLeader(source, target))
@@ -240,7 +264,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var (old, taken) = source.WasLeft ? (source, _away) : (target, _home);
         if (!old.WasLeft || old.RunId is null || old.Defined is not { } definition)
         {
-            throw new PgClusterException(Reason.SwitchoverNotReady, "there is nothing to complete: neither database was switched away from");
+            throw new PgClusterException(
+                Reason.SwitchoverNotReady, "there is nothing to complete: neither database was switched away from");
         }
 
         await (old.IsOpenedEarly
@@ -290,7 +315,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     {
         if (source.WasLeft && source.Defined is { Arrived: false, TargetId: { } id } run && id != target.DbId)
         {
-            throw new PgClusterException(Reason.SwitchoverNotReady, $"{Source} was not switched over to {Target}: give {run.Options.TargetUri} as the target");
+            throw new PgClusterException(
+                Reason.SwitchoverNotReady, $"{Source} was not switched over to {Target}: give {run.Options.TargetUri} as the target");
         }
     }
 
@@ -309,11 +335,13 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         }
     }
 
-    private async Task<MoveParts> OpenAsync(SwitchoverDefinition definition, ClusterConnection? cluster, string actor, CancellationToken cancellationToken)
+    private async Task<MoveParts> OpenAsync(
+        SwitchoverDefinition definition, ClusterConnection? cluster, string actor, CancellationToken cancellationToken)
     {
         if (cluster is null && definition.Options.Stop == SwitchoverStop.Pooler)
         {
-            throw new PgClusterException(Reason.InvalidArgument, "clients are to be held back by the poolers of a cluster, and no cluster was given");
+            throw new PgClusterException(
+                Reason.InvalidArgument, "clients are to be held back by the poolers of a cluster, and no cluster was given");
         }
 
         var options = definition.Options;
@@ -326,15 +354,18 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var route = cluster is null
             ? null
             : await cluster.OpenRouteAsync(links.RunId, _away.Databases, actor, way.IsHome, cancellationToken);
-        var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
+        var site = new SwitchoverSite(
+            way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
         var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
         return new MoveParts(links.RunId, site, engine, way.NewLeader(from, to), route, cluster is null ? null : cluster.RecordAsync);
     }
 
-    private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckAsync(SwitchoverOptions? options, CancellationToken cancellationToken)
+    private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckAsync(
+        SwitchoverOptions? options, CancellationToken cancellationToken)
     {
         var interrupted = await ReadInterruptedAsync(cancellationToken);
-        options = _away.WithUris(options ?? (await _away.RequireAsync(cancellationToken)).Source.Defined?.Options ?? throw _away.NotPrepared());
+        options = _away.WithUris(
+            options ?? (await _away.RequireAsync(cancellationToken)).Source.Defined?.Options ?? throw _away.NotPrepared());
         var facts = await _away.ReadFactsAsync(options, cancellationToken);
         if (interrupted is not null && options.Engine is SwitchoverEngine.Auto)
         {
@@ -351,7 +382,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         return (new SwitchoverDefinition(options, assessment.Engine), _away, [.. assessment.Checks, .. tried]);
     }
 
-    private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckRollbackAsync(CancellationToken cancellationToken)
+    private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckRollbackAsync(
+        CancellationToken cancellationToken)
     {
         var (source, target) = await _away.RequireAsync(cancellationToken);
         var way = Next(source);
@@ -368,12 +400,21 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         [
             old.WasLeft
                 ? new("Switched", CheckStatus.Passed, $"{to} was switched over to {from}")
-                : new("Switched", CheckStatus.Failed, $"neither {from} nor {to} was switched away from", "a rollback is the way back of a switchover that has happened", Reason.SwitchoverNotReady),
+                : new(
+                    "Switched", CheckStatus.Failed, $"neither {from} nor {to} was switched away from",
+                    "a rollback is the way back of a switchover that has happened", Reason.SwitchoverNotReady),
             lag is { } behind
-                ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
-                : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
+                ? new(
+                    "WayBack", CheckStatus.Passed,
+                    string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
+                : new(
+                    "WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}",
+                    "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own",
+                    Reason.SwitchoverNotReady),
             await way.IsRunningAsync(cancellationToken)
-                ? new("SourceState", CheckStatus.Failed, $"another run holds its lock in {from}", "wait for it or stop it with Stop-PgSwitchover", Reason.LockHeld)
+                ? new(
+                    "SourceState", CheckStatus.Failed, $"another run holds its lock in {from}",
+                    "wait for it or stop it with Stop-PgSwitchover", Reason.LockHeld)
                 : new("SourceState", CheckStatus.Passed, "no switchover is under way"),
             .. lag is null ? [] : await WayBack.CheckAsync(way, definition.Options, now.RunId!.Value, cancellationToken),
         ];
@@ -397,8 +438,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 }
 
 /// <summary>
-/// A status shows its URIs without passwords, and the next cmdlet of a pipeline connects by them. So what was given is remembered for that very string, for as long as it lives:
-/// an equal text from elsewhere gets no password.
+/// A status shows its URIs without passwords, and the next cmdlet of a pipeline connects by them. So what was given is remembered for that
+/// very string, for as long as it lives: an equal text from elsewhere gets no password.
 /// </summary>
 internal static class ShownUris
 {

@@ -3,8 +3,8 @@ using PgCluster.Adapters.Postgres;
 namespace PgCluster.Client;
 
 /// <summary>
-/// Writers on the clients' route while something else happens: afterwards it says how long nothing could be committed, what errors the clients saw,
-/// and whether every acknowledged commit is there exactly once.
+/// Writers on the clients' route while something else happens: afterwards it says how long nothing could be committed, what errors the
+/// clients saw, and whether every acknowledged commit is there exactly once.
 /// </summary>
 internal sealed class WriteGapMeter : IAsyncDisposable
 {
@@ -12,14 +12,17 @@ internal sealed class WriteGapMeter : IAsyncDisposable
 
     private WriteGapMeter(WriteLoad load) => _load = load;
 
-    /// <summary>The run's table when it could not be dropped, for example because the route was gone; null otherwise. Known once this is disposed.</summary>
+    /// <summary>
+    /// The run's table when it could not be dropped, for example because the route was gone; null otherwise. Known once this is disposed.
+    /// </summary>
     public string? LeftBehind => _load.LeftBehind;
 
     /// <summary>Starts the writers; returns when each of them has had a commit acknowledged, so that the load is on.</summary>
     /// <param name="options">Where and how to write.</param>
     /// <param name="cancellationToken">Ends the start; the writers go on until stopped.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.AccessDenied"/>, or <see cref="Reason.PostgresUnavailable"/> when the route takes no commit.
+    /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.AccessDenied"/>, or <see cref="Reason.PostgresUnavailable"/> when the route
+    /// takes no commit.
     /// </exception>
     public static async Task<WriteGapMeter> StartAsync(WriteGapOptions options, CancellationToken cancellationToken) =>
         new(await WriteLoad.StartAsync(options, TimeProvider.System, cancellationToken));

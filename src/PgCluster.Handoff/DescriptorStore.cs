@@ -8,16 +8,19 @@ using PgCluster.Handoff.Linux;
 namespace PgCluster.Handoff;
 
 /// <summary>
-/// The listeners, connections and files that go from process to process, each under an id. Asking for one gives what the process before had under that
-/// id, or makes it where there was none. Whoever asks gets a copy of their own: closing it leaves the store's.
+/// The listeners, connections and files that go from process to process, each under an id. Asking for one gives what the process before had
+/// under that id, or makes it where there was none. Whoever asks gets a copy of their own: closing it leaves the store's.
 /// </summary>
 /// <remarks>
-/// Use asynchronous accepts only, and dispose a listener when the last of them has ended: .NET disconnects a socket that is disposed while a call is in it,
-/// and that ends the listener of all processes.
+/// Use asynchronous accepts only, and dispose a listener when the last of them has ended: .NET disconnects a socket that is disposed while
+/// a call is in it, and that ends the listener of all processes.
 /// </remarks>
 public sealed class DescriptorStore
 {
-    /// <summary>Connections that may wait at a listener unless said otherwise: those of seconds in which nobody accepts. The kernel allows no more than <c>net.core.somaxconn</c>.</summary>
+    /// <summary>
+    /// Connections that may wait at a listener unless said otherwise: those of seconds in which nobody accepts. The kernel allows no more
+    /// than <c>net.core.somaxconn</c>.
+    /// </summary>
     public const int DefaultBacklog = 4096;
 
     internal DescriptorStore(DescriptorTable table) => Table = table;
@@ -28,21 +31,28 @@ public sealed class DescriptorStore
     internal DescriptorTable Table { get; }
 
     /// <summary>
-    /// The listener under an id: the inherited one, wherever it listens, or a new one. A Unix socket's path stays when its listener is closed; a path that
-    /// a dead process left behind is replaced.
+    /// The listener under an id: the inherited one, wherever it listens, or a new one. A Unix socket's path stays when its listener is
+    /// closed; a path that a dead process left behind is replaced.
     /// </summary>
     /// <param name="id">What it is called; different addresses need different ids.</param>
     /// <param name="endPoint">Where a new one listens: an IP address or a Unix socket's path.</param>
     /// <param name="backlog">Connections that may wait to be accepted.</param>
     /// <returns>A listening socket of the caller's own.</returns>
-    /// <exception cref="HandoffException">UpgradeInProgress, UpgradeCompleted, Stopped: no new one can be had now. WrongKind. System: it cannot listen there.</exception>
+    /// <exception cref="HandoffException">
+    /// UpgradeInProgress, UpgradeCompleted, Stopped: no new one can be had now. WrongKind. System: it cannot listen there.
+    /// </exception>
     public Socket Listen(string id, EndPoint endPoint, int backlog = DefaultBacklog)
     {
         ArgumentNullException.ThrowIfNull(endPoint);
-        return Listen(id, () => endPoint is UnixDomainSocketEndPoint path ? ListenOnPath(Path.GetFullPath(path.ToString()), backlog) : ListenOnAddress(endPoint, backlog));
+        return Listen(id, () => endPoint is UnixDomainSocketEndPoint path
+            ? ListenOnPath(Path.GetFullPath(path.ToString()), backlog)
+            : ListenOnAddress(endPoint, backlog));
     }
 
-    /// <summary>The same with a listener made by the caller. .NET deletes the path of a Unix socket that it has bound itself: use the other form for these.</summary>
+    /// <summary>
+    /// The same with a listener made by the caller. .NET deletes the path of a Unix socket that it has bound itself: use the other form for
+    /// these.
+    /// </summary>
     /// <param name="id">What it is called.</param>
     /// <param name="create">Makes a socket that listens. It has to be quick: a successor that asks meanwhile has to wait.</param>
     /// <inheritdoc cref="Listen(string, EndPoint, int)"/>

@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace PgCluster.Handoff;
 
-/// <summary>The rules of a <see cref="DescriptorStore"/>: what can be registered, found and removed when. It opens nothing itself.</summary>
+/// <summary>
+/// The rules of a <see cref="DescriptorStore"/>: what can be registered, found and removed when. It opens nothing itself.
+/// </summary>
 internal sealed class DescriptorTable : IDisposable
 {
     /// <summary>The most characters of an id: it goes over the wire beside its descriptor, in one piece.</summary>
@@ -46,7 +48,9 @@ internal sealed class DescriptorTable : IDisposable
         }
     }
 
-    /// <summary>What is registered under an id, or what is made and registered now. Found in any state of the store, made in an open one only.</summary>
+    /// <summary>
+    /// What is registered under an id, or what is made and registered now. Found in any state of the store, made in an open one only.
+    /// </summary>
     /// <param name="id">The id.</param>
     /// <param name="kind">What it has to be.</param>
     /// <param name="adopt">Makes the application's own of the store's copy.</param>
@@ -148,7 +152,9 @@ internal sealed class DescriptorTable : IDisposable
         switch (state)
         {
             case StoreLock.InProgress:
-                throw new HandoffException(HandoffError.UpgradeInProgress, $"'{id}' cannot be {what} while a successor takes over: try again when that has succeeded or failed.");
+                throw new HandoffException(
+                    HandoffError.UpgradeInProgress,
+                    $"'{id}' cannot be {what} while a successor takes over: try again when that has succeeded or failed.");
             case StoreLock.Completed:
                 throw new HandoffException(HandoffError.UpgradeCompleted, $"'{id}' cannot be {what}: a successor has taken over.");
             case StoreLock.Stopped:

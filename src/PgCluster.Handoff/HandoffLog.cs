@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Handoff;
 
 /// <summary>
-/// What a handoff logs, each step of it once; events 8000 to 8099. At level Debug the two logs together tell how far a handoff came. Tests stop a process
-/// at these steps: a step is logged after it was done, and on the thread that does the next one.
+/// What a handoff logs, each step of it once; events 8000 to 8099. At level Debug the two logs together tell how far a handoff came. Tests
+/// stop a process at these steps: a step is logged after it was done, and on the thread that does the next one.
 /// </summary>
 internal static partial class HandoffLog
 {
@@ -92,7 +92,8 @@ internal static partial class HandoffLog
     [LoggerMessage(8040, LogLevel.Debug, "Told '{Successor}' that it is the owner")]
     internal static partial void StepDownSaid(ILogger logger, string successor);
 
-    [LoggerMessage(8041, LogLevel.Warning, "'{Successor}' may not know that it is the owner: {Reason}. This process steps down in any case")]
+    [LoggerMessage(
+        8041, LogLevel.Warning, "'{Successor}' may not know that it is the owner: {Reason}. This process steps down in any case")]
     internal static partial void StepDownNotSaid(ILogger logger, string successor, string reason);
 
     [LoggerMessage(8042, LogLevel.Warning, "'{Successor}' has not taken over, and this process stays what it was: {Reason}")]

@@ -8,14 +8,14 @@ namespace PgCluster.Handoff;
 public sealed record HandoffOptions
 {
     /// <summary>
-    /// The coordination directory, such as <c>/run/mydaemon/handoff</c>: on this host, there already, writable, and the same for all processes that
-    /// follow one another. It should be writable by their user only.
+    /// The coordination directory, such as <c>/run/mydaemon/handoff</c>: on this host, there already, writable, and the same for all
+    /// processes that follow one another. It should be writable by their user only.
     /// </summary>
     public required string Directory { get; init; }
 
     /// <summary>
-    /// Name of this process among those: letters, digits, dot, dash and underscore. A living process's id must not be used again, such as that of the
-    /// one that is to be followed; that of a dead one may.
+    /// Name of this process among those: letters, digits, dot, dash and underscore. A living process's id must not be used again, such as
+    /// that of the one that is to be followed; that of a dead one may.
     /// </summary>
     public required string Id { get; init; }
 
@@ -26,7 +26,8 @@ public sealed record HandoffOptions
     public string? ApplicationVersion { get; init; }
 
     /// <summary>
-    /// What the application knows. Null when it hands over nothing but descriptors; it refuses to take over from a process that hands over more.
+    /// What the application knows. Null when it hands over nothing but descriptors; it refuses to take over from a process that hands over
+    /// more.
     /// </summary>
     public IApplicationState? State { get; init; }
 
@@ -47,7 +48,9 @@ public sealed record HandoffOptions
         ArgumentException.ThrowIfNullOrEmpty(Id);
         if (!Linux.CoordinationDirectory.IsValidId(Id))
         {
-            throw new ArgumentException($"'{Id}' cannot be an id: use up to {Linux.CoordinationDirectory.LongestId} letters, digits, dots, dashes and underscores, and begin with a letter or a digit.");
+            throw new ArgumentException(
+                $"'{Id}' cannot be an id: use up to {Linux.CoordinationDirectory.LongestId} letters, digits, dots, dashes and underscores, "
+                    + $"and begin with a letter or a digit.");
         }
 
         if (UpgradeTimeout <= TimeSpan.Zero || UpgradeTimeout > TimeSpan.FromDays(1))

@@ -5,9 +5,9 @@ using PgCluster.Handoff.Protocol;
 namespace PgCluster.Handoff;
 
 /// <summary>
-/// One process's part in a row of processes that take their listening sockets, connections and files over from one another. Start it, take or make
-/// every descriptor through <see cref="Descriptors"/>, serve, call <see cref="ReadyAsync"/>; when <see cref="UpgradeComplete"/> is done, stop accepting,
-/// finish the work at hand and end. Linux only.
+/// One process's part in a row of processes that take their listening sockets, connections and files over from one another. Start it, take
+/// or make every descriptor through <see cref="Descriptors"/>, serve, call <see cref="ReadyAsync"/>; when <see cref="UpgradeComplete"/> is
+/// done, stop accepting, finish the work at hand and end. Linux only.
 /// </summary>
 public sealed class ProcessHandoff : IAsyncDisposable
 {
@@ -53,8 +53,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
     public HandoffState State => _state;
 
     /// <summary>
-    /// Done when this process has nothing to own any more: a successor has taken over (<see cref="HandoffState.Draining"/>), or it was stopped
-    /// (<see cref="HandoffState.Stopped"/>). Never faulted.
+    /// Done when this process has nothing to own any more: a successor has taken over (<see cref="HandoffState.Draining"/>), or it was
+    /// stopped (<see cref="HandoffState.Stopped"/>). Never faulted.
     /// </summary>
     public Task UpgradeComplete => _complete.Task;
 
@@ -67,7 +67,10 @@ public sealed class ProcessHandoff : IAsyncDisposable
     /// <exception cref="ArgumentException">An option has no usable value.</exception>
     /// <exception cref="PlatformNotSupportedException">Elsewhere than on Linux.</exception>
     /// <exception cref="OperationCanceledException">The token was cancelled; the owner stays one.</exception>
-    /// <exception cref="HandoffException">Nothing was taken over, and the owner stays one: DirectoryUnusable, IdInUse, NotTrusted, Protocol, Refused, StateRefused, OwnerLost, System.</exception>
+    /// <exception cref="HandoffException">
+    /// Nothing was taken over, and the owner stays one: DirectoryUnusable, IdInUse, NotTrusted, Protocol, Refused, StateRefused, OwnerLost,
+    /// System.
+    /// </exception>
     public static async Task<ProcessHandoff> StartAsync(HandoffOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -75,7 +78,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
         if (!OperatingSystem.IsLinux())
         {
             throw new PlatformNotSupportedException(
-                "Handing sockets over to another process is supported on Linux only: here, stop the old process before the new one is started.");
+                "Handing sockets over to another process is supported on Linux only: here, stop the old process before the new "
+                    + "one is started.");
         }
 
         Frame.Prepare();
@@ -108,8 +112,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes this process the owner; to be called when it serves, also when there was no owner before. The old one stops accepting now. When it fails
-    /// this process must end, and be started again: it is not the owner, and either the old one still is or nobody.
+    /// Makes this process the owner; to be called when it serves, also when there was no owner before. The old one stops accepting now.
+    /// When it fails this process must end, and be started again: it is not the owner, and either the old one still is or nobody.
     /// </summary>
     /// <param name="cancellationToken">Gives up.</param>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
@@ -180,8 +184,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
     }
 
     /// <summary>
-    /// Takes no more part: no successor is served any more, and <see cref="UpgradeComplete"/> is done. Before <see cref="ReadyAsync"/> this gives up the
-    /// takeover, and the owner stays one. What was handed out stays open. Any number of times.
+    /// Takes no more part: no successor is served any more, and <see cref="UpgradeComplete"/> is done. Before <see cref="ReadyAsync"/> this
+    /// gives up the takeover, and the owner stays one. What was handed out stays open. Any number of times.
     /// </summary>
     public void Stop()
     {
@@ -257,7 +261,10 @@ public sealed class ProcessHandoff : IAsyncDisposable
         }
     }
 
-    /// <summary>Gives up when the owner does: it speaks unasked only to say so, and a process that can no longer take over must not keep others from it.</summary>
+    /// <summary>
+    /// Gives up when the owner does: it speaks unasked only to say so, and a process that can no longer take over must not keep others from
+    /// it.
+    /// </summary>
     private async Task WatchAsync(Takeover takeover, Task<HandoffMessage?> firstWord)
     {
         HandoffException why;
@@ -302,7 +309,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
                     _serving.Add(serving);
                 }
             }
-            catch (Exception e) when (_accepting.IsCancellationRequested && e is (OperationCanceledException or ObjectDisposedException or SocketException))
+            catch (Exception e)
+                when (_accepting.IsCancellationRequested && e is (OperationCanceledException or ObjectDisposedException or SocketException))
             {
                 return;
             }
@@ -310,7 +318,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
             {
                 // Such as no descriptor being left for it: that passes.
                 HandoffLog.AcceptFailed(_options.Logger, e);
-                await Task.Delay(AcceptRetryInterval, _options.TimeProvider, _accepting.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(AcceptRetryInterval, _options.TimeProvider, _accepting.Token)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -341,7 +350,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
         {
             HandoffLog.PeerNotTrusted(_options.Logger, channel.Peer.ProcessId, channel.Peer.UserId);
             await Transfer.RefuseAsync(
-                channel, RefusalCode.NotTrusted, $"'{_options.Id}' hands nothing over to user {channel.Peer.UserId}, who is neither its own nor root.", budget.Token)
+                channel, RefusalCode.NotTrusted,
+                $"'{_options.Id}' hands nothing over to user {channel.Peer.UserId}, who is neither its own nor root.", budget.Token)
                 .ConfigureAwait(false);
             return null;
         }
@@ -356,11 +366,14 @@ public sealed class ProcessHandoff : IAsyncDisposable
         var (code, reason) = (RefusalCode.NotNow, "");
         if (ProtocolVersions.Agree(_options.Protocol, offered) is not { } version)
         {
-            (code, reason) = (RefusalCode.Protocol, $"'{_options.Id}' speaks the protocol's versions {_options.Protocol.Lowest} to {_options.Protocol.Highest}, '{hello.Id}' {hello.Lowest} to {hello.Highest}.");
+            (code, reason) = (RefusalCode.Protocol,
+                $"'{_options.Id}' speaks the protocol's versions {_options.Protocol.Lowest} to {_options.Protocol.Highest}, "
+                    + $"'{hello.Id}' {hello.Lowest} to {hello.Highest}.");
         }
         else if (_options.State is not null && version < ProtocolVersions.WithState)
         {
-            (code, reason) = (RefusalCode.State, $"'{hello.Id}' speaks protocol {version}, which carries no state, and what '{_options.Id}' knows would be lost.");
+            (code, reason) = (RefusalCode.State,
+                $"'{hello.Id}' speaks protocol {version}, which carries no state, and what '{_options.Id}' knows would be lost.");
         }
         else if (!Advance(HandoffEvent.Request).Accepted)
         {
@@ -459,7 +472,9 @@ public sealed class ProcessHandoff : IAsyncDisposable
         _requests.Dispose();
     }
 
-    /// <summary>Strikes this process, which is the owner, from the record. When somebody else has the lock it stays, as after a crash.</summary>
+    /// <summary>
+    /// Strikes this process, which is the owner, from the record. When somebody else has the lock it stays, as after a crash.
+    /// </summary>
     private void ForgetOwner()
     {
         try
@@ -476,7 +491,10 @@ public sealed class ProcessHandoff : IAsyncDisposable
         }
     }
 
-    /// <summary>Gives the lock and the connection to the owner back, unless a call of <see cref="ReadyAsync"/> still needs them; it does so at its end.</summary>
+    /// <summary>
+    /// Gives the lock and the connection to the owner back, unless a call of <see cref="ReadyAsync"/> still needs them; it does so at its
+    /// end.
+    /// </summary>
     private void Release()
     {
         DirectoryLock? held;

@@ -27,12 +27,15 @@ internal sealed class Takeover : IDisposable
     /// <summary>Whose descriptors these are.</summary>
     public HandoffPeer Owner { get; }
 
-    /// <summary>What the owner says next after the descriptors; null when it has gone away. It speaks unasked only to say that it is over.</summary>
+    /// <summary>
+    /// What the owner says next after the descriptors; null when it has gone away. It speaks unasked only to say that it is over.
+    /// </summary>
     public Task<HandoffMessage?> NextWord { get; private set; } = Task.FromResult<HandoffMessage?>(null);
 
     /// <summary>Finds the owner and is welcomed by it; null when nobody owns. Only under the lock of the directory.</summary>
     /// <exception cref="HandoffException">NotTrusted, Protocol, Refused, StateRefused, OwnerLost, DirectoryUnusable.</exception>
-    public static async Task<Takeover?> BeginAsync(CoordinationDirectory directory, HandoffOptions options, CancellationToken cancellationToken)
+    public static async Task<Takeover?> BeginAsync(
+        CoordinationDirectory directory, HandoffOptions options, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -84,7 +87,8 @@ internal sealed class Takeover : IDisposable
                 received.Add(new StoredDescriptor(expected, next.Handle, IsInherited: true));
                 if (next.Message.Id != expected.Id)
                 {
-                    throw new HandoffException(HandoffError.Protocol, $"'{Owner.Id}' passed '{next.Message.Id}' where '{expected.Id}' was due.");
+                    throw new HandoffException(
+                        HandoffError.Protocol, $"'{Owner.Id}' passed '{next.Message.Id}' where '{expected.Id}' was due.");
                 }
             }
         }
@@ -99,7 +103,9 @@ internal sealed class Takeover : IDisposable
         return received;
     }
 
-    /// <summary>Says that this process is ready. When it returns the owner is none any more; when it throws this process must not be the owner.</summary>
+    /// <summary>
+    /// Says that this process is ready. When it returns the owner is none any more; when it throws this process must not be the owner.
+    /// </summary>
     /// <exception cref="HandoffException">OwnerLost, StateRefused, Protocol.</exception>
     public async Task CompleteAsync(CancellationToken cancellationToken)
     {
@@ -125,22 +131,28 @@ internal sealed class Takeover : IDisposable
         _closed.Dispose();
     }
 
-    private static async Task<Takeover?> AskAsync(HandoffChannel channel, string owner, HandoffOptions options, CancellationToken cancellationToken)
+    private static async Task<Takeover?> AskAsync(
+        HandoffChannel channel, string owner, HandoffOptions options, CancellationToken cancellationToken)
     {
         if (!channel.Peer.IsTrustedBy(Native.EffectiveUserId()))
         {
             throw new HandoffException(
-                HandoffError.NotTrusted, $"The owner '{owner}' runs as user {channel.Peer.UserId}, which is neither this process's nor root: its descriptors are not taken.");
+                HandoffError.NotTrusted,
+                $"The owner '{owner}' runs as user {channel.Peer.UserId}, which is neither this process's nor root: "
+                    + $"its descriptors are not taken.");
         }
 
         var speaks = options.Protocol;
         await SayAsync(
-            channel, new HandoffMessage.Hello(options.Id, speaks.Lowest, speaks.Highest, VersionToSay(options, speaks.Highest)), cancellationToken).ConfigureAwait(false);
+            channel, new HandoffMessage.Hello(options.Id, speaks.Lowest, speaks.Highest, VersionToSay(options, speaks.Highest)),
+            cancellationToken)
+            .ConfigureAwait(false);
         HandoffLog.HelloSent(options.Logger, owner);
         switch (await channel.ReceiveAsync(cancellationToken).ConfigureAwait(false))
         {
             case HandoffMessage.Welcome welcome when welcome.Version >= speaks.Lowest && welcome.Version <= speaks.Highest:
-                if (welcome.Descriptors.DistinctBy(descriptor => descriptor.Id, StringComparer.Ordinal).Count() != welcome.Descriptors.Count)
+                if (welcome.Descriptors.DistinctBy(descriptor => descriptor.Id, StringComparer.Ordinal)
+                    .Count() != welcome.Descriptors.Count)
                 {
                     throw new HandoffException(HandoffError.Protocol, $"'{owner}' offers two descriptors under the same id.");
                 }
@@ -159,9 +171,12 @@ internal sealed class Takeover : IDisposable
     }
 
     /// <summary>What a process says of its application to one that may know nothing of it.</summary>
-    internal static string? VersionToSay(HandoffOptions options, uint protocol) => protocol >= ProtocolVersions.WithState ? options.ApplicationVersion : null;
+    internal static string? VersionToSay(HandoffOptions options, uint protocol) =>
+        protocol >= ProtocolVersions.WithState ? options.ApplicationVersion : null;
 
-    /// <summary>Says something. An owner that is gone may have said why before: that is worth more than the error of this, and is read next.</summary>
+    /// <summary>
+    /// Says something. An owner that is gone may have said why before: that is worth more than the error of this, and is read next.
+    /// </summary>
     private static async Task SayAsync(HandoffChannel channel, HandoffMessage message, CancellationToken cancellationToken)
     {
         try
@@ -217,7 +232,9 @@ internal sealed class Takeover : IDisposable
         {
             if (snapshot is not null)
             {
-                throw new HandoffException(HandoffError.StateRefused, $"'{Owner.Id}' hands over a state of version {snapshot.Version}, and '{_options.Id}' reads none.");
+                throw new HandoffException(
+                    HandoffError.StateRefused,
+                    $"'{Owner.Id}' hands over a state of version {snapshot.Version}, and '{_options.Id}' reads none.");
             }
 
             return;
@@ -234,12 +251,14 @@ internal sealed class Takeover : IDisposable
         catch (Exception e)
         {
             // Whatever it throws: it cannot go on from this state, and the owner is to hear why.
-            throw new HandoffException(HandoffError.StateRefused, $"'{_options.Id}' cannot go on from the state of '{Owner.Id}': {e.Message}", e);
+            throw new HandoffException(
+                HandoffError.StateRefused, $"'{_options.Id}' cannot go on from the state of '{Owner.Id}': {e.Message}", e);
         }
     }
 
     private async Task<HandoffMessage> HearAsync(CancellationToken cancellationToken) =>
         await NextWord.WaitAsync(cancellationToken).ConfigureAwait(false) ?? throw Lost();
 
-    private HandoffException Lost() => new(HandoffError.OwnerLost, $"The owner '{Owner.Id}' went away, or gave up waiting, before it had stepped down.");
+    private HandoffException Lost() =>
+        new(HandoffError.OwnerLost, $"The owner '{Owner.Id}' went away, or gave up waiting, before it had stepped down.");
 }

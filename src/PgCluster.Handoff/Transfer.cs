@@ -10,21 +10,25 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
     // From the moment the application is asked for its final state until somebody tells it how the handoff ended.
     private bool _isHeld;
 
-    /// <summary>Hands everything over. When it returns, the successor has said all it has to say and waits for this process to step down.</summary>
+    /// <summary>
+    /// Hands everything over. When it returns, the successor has said all it has to say and waits for this process to step down.
+    /// </summary>
     /// <exception cref="HandoffException">Protocol, StateRefused, System; OwnerLost when it is the successor that went away.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var descriptors = table.Entries;
         await channel.SendAsync(
             new HandoffMessage.Welcome(
-                options.Id, successor.ProtocolVersion, [.. descriptors.Select(d => d.Info)], Takeover.VersionToSay(options, successor.ProtocolVersion)),
+                options.Id, successor.ProtocolVersion, [.. descriptors.Select(d => d.Info)],
+                Takeover.VersionToSay(options, successor.ProtocolVersion)),
             cancellationToken).ConfigureAwait(false);
         HandoffLog.WelcomeSent(options.Logger, successor.Id);
         await OfferStateAsync(StateMoment.Preview, cancellationToken).ConfigureAwait(false);
         HandoffLog.StateOffered(options.Logger, successor.Id);
         foreach (var descriptor in descriptors)
         {
-            await channel.SendDescriptorAsync(descriptor.Info.Id, (DescriptorHandle)descriptor.Copy, cancellationToken).ConfigureAwait(false);
+            await channel.SendDescriptorAsync(descriptor.Info.Id, (DescriptorHandle)descriptor.Copy, cancellationToken)
+                .ConfigureAwait(false);
             HandoffLog.DescriptorSent(options.Logger, descriptor.Info.Id);
         }
 
@@ -104,7 +108,8 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
             return;
         }
 
-        await channel.SendAsync(await CaptureAsync(moment, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        await channel.SendAsync(await CaptureAsync(moment, cancellationToken).ConfigureAwait(false), cancellationToken)
+            .ConfigureAwait(false);
         await ExpectAsync<HandoffMessage.Accepted>(cancellationToken).ConfigureAwait(false);
     }
 
@@ -128,13 +133,15 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
         catch (Exception e)
         {
             // Whatever it throws: without its state nothing is handed over, and the successor is to hear why.
-            throw new HandoffException(HandoffError.StateRefused, $"'{options.Id}' does not hand its state over to '{successor.Id}': {e.Message}", e);
+            throw new HandoffException(
+                HandoffError.StateRefused, $"'{options.Id}' does not hand its state over to '{successor.Id}': {e.Message}", e);
         }
 
         return snapshot.Content.Length <= StateSnapshot.MaxBytes
             ? new HandoffMessage.State(snapshot.Version, snapshot.Content.ToArray())
             : throw new HandoffException(
-                HandoffError.StateRefused, $"'{options.Id}' has a state of {snapshot.Content.Length} bytes; at most {StateSnapshot.MaxBytes} can be handed over.");
+                HandoffError.StateRefused,
+                $"'{options.Id}' has a state of {snapshot.Content.Length} bytes; at most {StateSnapshot.MaxBytes} can be handed over.");
     }
 
     private async Task ExpectAsync<T>(CancellationToken cancellationToken)

@@ -6,7 +6,9 @@ public sealed record ClusterDaemon
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>What it is to the cluster: supervise-NODE, proxy-POOLER or observe-NAME. Those that follow one another have the same.</summary>
+    /// <summary>
+    /// What it is to the cluster: supervise-NODE, proxy-POOLER or observe-NAME. Those that follow one another have the same.
+    /// </summary>
     public required string Name { get; init; }
 
     /// <summary>Name of the machine it runs on.</summary>
@@ -15,7 +17,9 @@ public sealed record ClusterDaemon
     /// <summary>Its process id there.</summary>
     public required int Pid { get; init; }
 
-    /// <summary>When the process started, in clock ticks since the machine's boot: with the id it is this process and no later one.</summary>
+    /// <summary>
+    /// When the process started, in clock ticks since the machine's boot: with the id it is this process and no later one.
+    /// </summary>
     public long StartTicks { get; init; }
 
     /// <summary>What it is at.</summary>

@@ -22,7 +22,8 @@ public sealed record ClusterEvent
     public string? OperationKind { get; init; }
 
     /// <summary>The nodes that it is about. The history stores them as one text; an upgrade names daemons there, not nodes.</summary>
-    internal string[] Nodes => Node is null || OperationKind == OperationKinds.Upgrade ? [] : Node.Split(',', StringSplitOptions.TrimEntries);
+    internal string[] Nodes =>
+        Node is null || OperationKind == OperationKinds.Upgrade ? [] : Node.Split(',', StringSplitOptions.TrimEntries);
 
     /// <summary>The primary before an operation or an unplanned failover; null when there was none, and for other events.</summary>
     public string? OldPrimary { get; init; }
@@ -46,8 +47,8 @@ public sealed record ClusterEvent
     public string Why { get; init; } = "";
 
     /// <summary>
-    /// Seconds: of an operation, a suspension or a pause how long it took, of a leader that is gone how long it led, of a new leader how long nobody led. Null when this watch did
-    /// not see the beginning.
+    /// Seconds: of an operation, a suspension or a pause how long it took, of a leader that is gone how long it led, of a new leader how
+    /// long nobody led. Null when this watch did not see the beginning.
     /// </summary>
     public double? DurationSeconds { get; init; }
 

@@ -52,8 +52,8 @@ public sealed record ClusterNode
     public bool NoFailover { get; init; }
 
     /// <summary>
-    /// Where the cluster's word on failure domain, weight and no_failover is another than that of the configuration file this was asked by, file and cluster, for example weight: 0 -> 10.
-    /// The cluster's counts, everywhere.
+    /// Where the cluster's word on failure domain, weight and no_failover is another than that of the configuration file this was asked by,
+    /// file and cluster, for example weight: 0 -> 10. The cluster's counts, everywhere.
     /// </summary>
     public IReadOnlyList<string> Overrides { get; init => field = Indexable.Of(value); } = [];
 

@@ -30,7 +30,9 @@ public sealed record ClusterSummary
     /// <summary>Names of the synchronous standbys.</summary>
     public IReadOnlyList<string> SynchronousStandbys { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>How many acknowledged commits the loss of the primary could cost now, in one line. It begins with "none" when that is none.</summary>
+    /// <summary>
+    /// How many acknowledged commits the loss of the primary could cost now, in one line. It begins with "none" when that is none.
+    /// </summary>
     public string DataLossBound { get; init; } = "unknown";
 
     /// <summary>Poolers known to the cluster.</summary>

@@ -1,6 +1,8 @@
 namespace PgCluster;
 
-/// <summary>Acknowledged commits in slices of time. The slices widen as a measurement goes on, so that days of it take no more than a megabyte.</summary>
+/// <summary>
+/// Acknowledged commits in slices of time. The slices widen as a measurement goes on, so that days of it take no more than a megabyte.
+/// </summary>
 internal sealed class CommitSeries(DateTimeOffset startedAt)
 {
     private const int MostSlices = 1 << 18;

@@ -25,4 +25,5 @@ public sealed record DaemonUpgradeRequest
 /// <param name="NewVersion">Version of the one that would follow; empty when it did not come to saying it.</param>
 /// <param name="ElapsedMs">Milliseconds until that was known.</param>
 /// <param name="Detail">What it could take over, or what kept it from that.</param>
-public sealed record DaemonRehearsal(string Cluster, string Name, string Machine, bool Succeeded, string Version, string NewVersion, double ElapsedMs, string Detail);
+public sealed record DaemonRehearsal(
+    string Cluster, string Name, string Machine, bool Succeeded, string Version, string NewVersion, double ElapsedMs, string Detail);

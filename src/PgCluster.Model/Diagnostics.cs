@@ -34,7 +34,8 @@ public sealed record ClusterLogEntry(string Cluster, string Node, DateTimeOffset
 /// <param name="Path">The folder with its ca.pem, host.pem and host.key.</param>
 /// <param name="ExpiresAt">When it ends.</param>
 /// <param name="IsNew">False for one that was there already, and was kept.</param>
-public sealed record ClusterCertificate(string Name, string Role, IReadOnlyList<string> Hosts, string Path, DateTimeOffset ExpiresAt, bool IsNew)
+public sealed record ClusterCertificate(
+    string Name, string Role, IReadOnlyList<string> Hosts, string Path, DateTimeOffset ExpiresAt, bool IsNew)
 {
     /// <summary>The names and addresses at which it may serve.</summary>
     public IReadOnlyList<string> Hosts { get; init => field = Indexable.Of(value); } = Indexable.Of(Hosts);

@@ -26,7 +26,8 @@ public static class DurationText
     public const string Expected = "expected a time such as 30 (seconds), 30s, 5m, 1h30m or 00:05:00";
 
     /// <summary>
-    /// Reads what people type: a number alone is seconds; 30s, 5m, 1m30s, 2d and 00:05:00 are what they look like, in any letter case and with blanks between. Null when the text is none of it.
+    /// Reads what people type: a number alone is seconds; 30s, 5m, 1m30s, 2d and 00:05:00 are what they look like, in any letter case and
+    /// with blanks between. Null when the text is none of it.
     /// </summary>
     /// <param name="text">The text as it was typed.</param>
     public static TimeSpan? TryReadTyped(string text)

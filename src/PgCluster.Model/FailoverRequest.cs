@@ -15,7 +15,10 @@ public sealed record FailoverRequest
     /// <summary>What to do with sessions that would keep a pooler from pausing.</summary>
     public BlockerPolicy BlockerPolicy { get; init; }
 
-    /// <summary>Key of a lock that the caller holds already, as pgsql-cluster-manager's client does; its pauses stay in its hands. Null to take the lock.</summary>
+    /// <summary>
+    /// Key of a lock that the caller holds already, as pgsql-cluster-manager's client does; its pauses stay in its hands. Null to take the
+    /// lock.
+    /// </summary>
     public string? HeldLockKey { get; init; }
 
     /// <summary>Why, for the history.</summary>

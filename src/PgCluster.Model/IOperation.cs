@@ -44,14 +44,16 @@ public static class OperationFacts
                 // In a cluster one fault fails several checks. In a move each check names objects of its own.
                 var more = plan.IsDatabaseMove ? string.Concat(others.Select(c => $"; {c.InOneLine()}"))
                     : others.Length > 0 ? $" (also: {string.Join(", ", others.Select(c => c.Name))})" : "";
-                return new PgClusterException(first.Reason, first.InOneLine() + more) { Target = plan.To ?? plan.Node ?? plan.Cluster, Remedy = first.Remedy };
+                return new PgClusterException(
+                    first.Reason, first.InOneLine() + more) { Target = plan.To ?? plan.Node ?? plan.Cluster, Remedy = first.Remedy };
             }
         }
     }
 
     /// <summary>The nodes on which steps of that name were done, joined by commas.</summary>
     public static string DoneOn(this OperationReport report, string step) =>
-        report.Steps.Where(s => s is { Phase: StepPhase.Run, Succeeded: true } && s.Name == step).Select(s => s.Node).ToArray() is [_, ..] nodes
+        report.Steps.Where(s => s is { Phase: StepPhase.Run, Succeeded: true } && s.Name == step).Select(s => s.Node)
+            .ToArray() is [_, ..] nodes
             ? string.Join(", ", nodes)
             : "none";
 

@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace PgCluster;
 
 /// <summary>
-/// Lists that PowerShell can index: <c>$report.Steps[0]</c>. It finds the indexer of an array or a <see cref="List{T}"/>, not that of what the compiler makes of <c>[.. x]</c> for a read-only list: there it gives the
-/// whole list for [0] and nothing for [1].
+/// Lists that PowerShell can index: <c>$report.Steps[0]</c>. It finds the indexer of an array or a <see cref="List{T}"/>, not that of what
+/// the compiler makes of <c>[.. x]</c> for a read-only list: there it gives the whole list for [0] and nothing for [1].
 /// </summary>
 internal static class Indexable
 {

@@ -9,7 +9,10 @@ public sealed record InitializeRequest
     /// <summary>Of a new cluster: the node whose server is made first and leads; empty for the one of the highest weight.</summary>
     public string Primary { get; init; } = "";
 
-    /// <summary>Of a new cluster: its locale, as initdb takes it. The default sorts by code point, which is the same on every host and in every version of its library.</summary>
+    /// <summary>
+    /// Of a new cluster: its locale, as initdb takes it. The default sorts by code point, which is the same on every host and in every
+    /// version of its library.
+    /// </summary>
     public string Locale { get; init; } = "C.UTF-8";
 
     /// <summary>Of a new cluster: its encoding, as initdb takes it.</summary>

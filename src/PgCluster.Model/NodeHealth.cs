@@ -15,7 +15,10 @@ public sealed record NodeHealth
     /// <summary>As the observers agree.</summary>
     public HealthState Consensus { get; init; }
 
-    /// <summary>What an administrator decided: Normal, NoFailover for a node that must never be promoted, or Suspended for one that is out of service.</summary>
+    /// <summary>
+    /// What an administrator decided: Normal, NoFailover for a node that must never be promoted, or Suspended for one that is out of
+    /// service.
+    /// </summary>
     public string Administrative { get; init; } = "Normal";
 
     /// <summary>Who has taken the node out of service, until when and why, in words; null while it is in service.</summary>

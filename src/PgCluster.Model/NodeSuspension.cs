@@ -3,7 +3,8 @@ using System.Globalization;
 namespace PgCluster;
 
 /// <summary>
-/// A node out of service: never promoted, not read from, no commit waits for it. What runs on it goes on, and a primary stays the primary until it is moved.
+/// A node out of service: never promoted, not read from, no commit waits for it. What runs on it goes on, and a primary stays the primary
+/// until it is moved.
 /// </summary>
 public sealed record NodeSuspension
 {
@@ -22,7 +23,9 @@ public sealed record NodeSuspension
     /// <summary>Since when, by the owner's clock.</summary>
     public required DateTimeOffset Since { get; init; }
 
-    /// <summary>Until when, by the owner's clock; etcd ends it by its own, or else an agent a minute later. Null when only a person ends it.</summary>
+    /// <summary>
+    /// Until when, by the owner's clock; etcd ends it by its own, or else an agent a minute later. Null when only a person ends it.
+    /// </summary>
     public DateTimeOffset? Until { get; init; }
 
     /// <summary>True when it has given its role to another node, and is a spare until it is back in service.</summary>
@@ -33,7 +36,9 @@ public sealed record NodeSuspension
 
     /// <summary>Who, until when and why.</summary>
     public override string ToString() => string.Create(
-        CultureInfo.InvariantCulture, $"{(HandsOver ? "handed over" : "suspended")} by {Owner}{(Until is { } until ? $" until {until.ToUniversalTime():u}" : "")}: {Why}");
+        CultureInfo.InvariantCulture,
+        $"{(HandsOver ? "handed over" : "suspended")} by {Owner}{(Until is { } until ? $" until {until.ToUniversalTime():u}" : "")}: "
+            + $"{Why}");
 }
 
 /// <summary>What was asked when a node is to be taken out of service.</summary>
@@ -51,7 +56,9 @@ public sealed record NodeSuspensionRequest
     /// <summary>Give its role to another node, and move the primary away from it: it is a spare until it is back in service.</summary>
     public bool HandsOver { get; init; }
 
-    /// <summary>How long all of it may take; what has been done is undone then, but for a primary that has moved. Null for as long as its steps may.</summary>
+    /// <summary>
+    /// How long all of it may take; what has been done is undone then, but for a primary that has moved. Null for as long as its steps may.
+    /// </summary>
     public TimeSpan? Limit { get; init; }
 
     /// <summary>How long to wait for the sessions.</summary>

@@ -14,9 +14,10 @@ public sealed class OperationTimeline(OperationReport report)
     internal double Seconds => report.Steps.Select(End).Append(report.DurationSeconds).Max();
 
     /// <summary>Null also for a handover: its clients waited somewhere inside one step.</summary>
-    internal (double From, double To)? Pause => report.PausedSeconds is { } seconds && (IsDatabaseMove ? Find(StepNames.Stop, StepNames.Fence) : Find(StepNames.Pause)) is { } first
-        ? (first.StartedSeconds, first.StartedSeconds + seconds)
-        : null;
+    internal (double From, double To)? Pause =>
+        report.PausedSeconds is { } seconds && (IsDatabaseMove ? Find(StepNames.Stop, StepNames.Fence) : Find(StepNames.Pause)) is { } first
+            ? (first.StartedSeconds, first.StartedSeconds + seconds)
+            : null;
 
     internal StepReport? PointOfNoReturn => report.Outcome == OperationOutcome.RolledBack ? null : Find(StepNames.Promote, StepNames.Flip);
 
@@ -36,10 +37,13 @@ public sealed class OperationTimeline(OperationReport report)
         var lines = report.Steps.Select(step =>
         {
             var own = Cells(step.StartedSeconds, End(step));
-            var bar = string.Concat(Enumerable.Range(0, cells).Select(i => i >= own.First && i < own.End ? '█' : i >= waiting.First && i < waiting.End ? '░' : ' '));
-            return $"{Label(step).PadRight(names)} {bar} {Time(step.ElapsedSeconds),8}{(!step.Succeeded ? " FAILED" : step == final ? " no return" : "")}";
+            var bar = string.Concat(Enumerable.Range(0, cells)
+                .Select(i => i >= own.First && i < own.End ? '█' : i >= waiting.First && i < waiting.End ? '░' : ' '));
+            return $"{Label(step).PadRight(names)} {bar} "
+                + $"{Time(step.ElapsedSeconds),8}{(!step.Succeeded ? " FAILED" : step == final ? " no return" : "")}";
         });
-        return string.Join('\n', report.PausedSeconds is { } paused ? lines.Append($"{(Pause is null ? "" : "░ ")}clients waited {Time(paused)}") : lines);
+        return string.Join(
+            '\n', report.PausedSeconds is { } paused ? lines.Append($"{(Pause is null ? "" : "░ ")}clients waited {Time(paused)}") : lines);
 
         (int First, int End) Cells(double start, double end)
         {
@@ -50,7 +54,8 @@ public sealed class OperationTimeline(OperationReport report)
 
     internal static double End(StepReport step) => step.StartedSeconds + step.ElapsedSeconds;
 
-    internal static string Label(StepReport step) => VisibleText.Of(step.Phase == StepPhase.Run ? step.Name : $"{step.Phase.ToString().ToLowerInvariant()} {step.Name}");
+    internal static string Label(StepReport step) =>
+        VisibleText.Of(step.Phase == StepPhase.Run ? step.Name : $"{step.Phase.ToString().ToLowerInvariant()} {step.Name}");
 
     internal static string Time(double seconds) => seconds switch
     {

@@ -21,13 +21,19 @@ public sealed record PoolerInfo
     /// <summary>host:port of the process that keeps its pauses.</summary>
     public string Keeper { get; init; } = "";
 
-    /// <summary>True when its keeper is pgsql-cluster-manager's agent: that pauses and resumes it, and says nothing of it. <see cref="State"/> is Active then, for lack of a word.</summary>
+    /// <summary>
+    /// True when its keeper is pgsql-cluster-manager's agent: that pauses and resumes it, and says nothing of it. <see cref="State"/> is
+    /// Active then, for lack of a word.
+    /// </summary>
     public bool IsPgcm { get; init; }
 
     /// <summary>Whether clients are served.</summary>
     public PoolerState State { get; init; }
 
-    /// <summary>True when it shuts down: it takes no new clients, waits for the last one to leave, and is not paused any more, because nobody could resume it. <see cref="State"/> is Unreachable then.</summary>
+    /// <summary>
+    /// True when it shuts down: it takes no new clients, waits for the last one to leave, and is not paused any more, because nobody could
+    /// resume it. <see cref="State"/> is Unreachable then.
+    /// </summary>
     public bool ShutsDown { get; init; }
 
     /// <summary>Why it cannot be paused, with what to do about it; null when it can be.</summary>
@@ -83,22 +89,34 @@ public enum PoolerState
     Paused,
 }
 
-/// <summary>What a PgBouncer's own configuration says (SHOW CONFIG), as far as its clients depend on it while it is paused or its server is gone. Null is unknown.</summary>
+/// <summary>
+/// What a PgBouncer's own configuration says (SHOW CONFIG), as far as its clients depend on it while it is paused or its server is gone.
+/// Null is unknown.
+/// </summary>
 public sealed record PoolerSettings
 {
-    /// <summary>query_wait_timeout, in seconds: how long a client may wait for a server, a pause included, before it is disconnected; 0 for as long as it takes.</summary>
+    /// <summary>
+    /// query_wait_timeout, in seconds: how long a client may wait for a server, a pause included, before it is disconnected; 0 for as long
+    /// as it takes.
+    /// </summary>
     public double? QueryWaitTimeoutSeconds { get; init; }
 
     /// <summary>query_timeout, in seconds: how long a query may take, its wait in a pause included; 0 for as long as it takes.</summary>
     public double? QueryTimeoutSeconds { get; init; }
 
-    /// <summary>transaction_timeout, in seconds: how long a transaction may take, its wait in a pause included; 0 for as long as it takes. PgBouncer before 1.25 has none.</summary>
+    /// <summary>
+    /// transaction_timeout, in seconds: how long a transaction may take, its wait in a pause included; 0 for as long as it takes. PgBouncer
+    /// before 1.25 has none.
+    /// </summary>
     public double? TransactionTimeoutSeconds { get; init; }
 
     /// <summary>server_login_retry, in seconds: how long nobody tries again after a server could not be reached.</summary>
     public double? ServerLoginRetrySeconds { get; init; }
 
-    /// <summary>tcp_user_timeout, in milliseconds: how long what was sent to a server may stay without an answer of its host; 0 for as long as the system waits.</summary>
+    /// <summary>
+    /// tcp_user_timeout, in milliseconds: how long what was sent to a server may stay without an answer of its host; 0 for as long as the
+    /// system waits.
+    /// </summary>
     public double? TcpUserTimeoutMilliseconds { get; init; }
 
     /// <summary>tcp_keepidle, in seconds; 0 for the system's default, and when tcp_keepalive is off.</summary>

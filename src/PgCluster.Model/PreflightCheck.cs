@@ -6,7 +6,8 @@ namespace PgCluster;
 /// <param name="Evidence">What was seen, with numbers.</param>
 /// <param name="Remedy">What to do about it; empty when it passed.</param>
 /// <param name="Reason">The reason a refusal on this check carries.</param>
-public sealed record PreflightCheck(string Name, CheckStatus Status, string Evidence, string Remedy = "", Reason Reason = Reason.PreflightFailed)
+public sealed record PreflightCheck(
+    string Name, CheckStatus Status, string Evidence, string Remedy = "", Reason Reason = Reason.PreflightFailed)
 {
     /// <summary>The check whose evidence is what Pacemaker says that it would do (crm_simulate).</summary>
     public const string PacemakerWouldDo = "PacemakerWouldDo";

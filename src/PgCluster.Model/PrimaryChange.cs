@@ -46,13 +46,17 @@ public sealed record PrimaryChange
     /// <summary>The servers that accept writes at the same time, with a split brain; at its end, those that did. Else empty.</summary>
     public IReadOnlyList<WritingNode> Writers { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>The node that holds the leadership in etcd, with a split brain or its end; null when nobody does, or etcd does not answer.</summary>
+    /// <summary>
+    /// The node that holds the leadership in etcd, with a split brain or its end; null when nobody does, or etcd does not answer.
+    /// </summary>
     public string? Leader { get; init; }
 
     /// <summary>A split brain or its end in words; else empty.</summary>
     public string Evidence { get; init; } = "";
 
-    /// <summary>etcd's revision of the event: orders all of them. With a split brain, which etcd knows nothing of, that of the event before it.</summary>
+    /// <summary>
+    /// etcd's revision of the event: orders all of them. With a split brain, which etcd knows nothing of, that of the event before it.
+    /// </summary>
     public long Revision { get; init; }
 
     /// <summary>When this observer saw it.</summary>

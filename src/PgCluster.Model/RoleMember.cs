@@ -24,7 +24,10 @@ public sealed record RoleMember
     /// <summary>True when it must never be promoted: it is no voter then, because a commit that only it has could not be saved.</summary>
     public bool NoFailover { get; init; }
 
-    /// <summary>Who has taken it out of service, until when and why, in words; null while it is in service. No commit waits for it then, and no other role is given or taken.</summary>
+    /// <summary>
+    /// Who has taken it out of service, until when and why, in words; null while it is in service. No commit waits for it then, and no
+    /// other role is given or taken.
+    /// </summary>
     public string? Suspended { get; init; }
 
     /// <summary>True when it has been taken out of service to give its role away: it is to be a spare.</summary>

@@ -1,6 +1,9 @@
 namespace PgCluster;
 
-/// <summary>The changes that bring a cluster's members into the roles asked for, in an order in which nobody leaves a role before another has taken it.</summary>
+/// <summary>
+/// The changes that bring a cluster's members into the roles asked for, in an order in which nobody leaves a role before another has taken
+/// it.
+/// </summary>
 public sealed record RolePlan
 {
     /// <summary>The primary now.</summary>

@@ -5,10 +5,14 @@ namespace PgCluster;
 /// <summary>Every time limit and lock number of a switchover. All participants of one run have to use the same.</summary>
 public sealed record SwitchoverLimits
 {
-    /// <summary>How long stopping the world waits for connections that are checked out; after it the final sync fails and nothing is flipped.</summary>
+    /// <summary>
+    /// How long stopping the world waits for connections that are checked out; after it the final sync fails and nothing is flipped.
+    /// </summary>
     public TimeSpan LockTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long the final transaction may stand idle while the world is stopped; the server then ends its session and the world goes on.</summary>
+    /// <summary>
+    /// How long the final transaction may stand idle while the world is stopped; the server then ends its session and the world goes on.
+    /// </summary>
     public TimeSpan IdleInTransactionTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>lock_timeout of the other guards.</summary>
@@ -59,7 +63,8 @@ public sealed record SwitchoverLimits
     {
         (string Name, TimeSpan Value)[] times =
         [
-            (nameof(LockTimeout), LockTimeout), (nameof(IdleInTransactionTimeout), IdleInTransactionTimeout), (nameof(GuardLockTimeout), GuardLockTimeout),
+            (nameof(LockTimeout), LockTimeout), (nameof(IdleInTransactionTimeout), IdleInTransactionTimeout),
+            (nameof(GuardLockTimeout), GuardLockTimeout),
             (nameof(GuardIdleTimeout), GuardIdleTimeout), (nameof(HelloWindow), HelloWindow), (nameof(ResetTimeout), ResetTimeout),
             (nameof(PauseTimeout), PauseTimeout), (nameof(LeaderTimeout), LeaderTimeout), (nameof(PollInterval), PollInterval),
             (nameof(StatusInterval), StatusInterval), (nameof(GateTimeout), GateTimeout),
@@ -80,10 +85,15 @@ public sealed record SwitchoverLimits
 
         Less(nameof(PollInterval), PollInterval, nameof(HelloWindow), HelloWindow, "or participants answer after the window has closed");
         Less(nameof(HelloWindow), HelloWindow, nameof(ResetTimeout), ResetTimeout, "or every reset fails before its window has closed");
-        Less(nameof(PollInterval), PollInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "or a leader that lives is taken for dead", " / 2");
-        Less(nameof(StatusInterval), StatusInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "or a leader that lives is taken for dead", " / 2");
         Less(
-            $"{nameof(LockTimeout)} + {nameof(IdleInTransactionTimeout)}", LockTimeout + IdleInTransactionTimeout, nameof(GateTimeout), GateTimeout,
+            nameof(PollInterval), PollInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "or a leader that lives is taken for dead",
+            " / 2");
+        Less(
+            nameof(StatusInterval), StatusInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "or a leader that lives is taken for dead",
+            " / 2");
+        Less(
+            $"{nameof(LockTimeout)} + {nameof(IdleInTransactionTimeout)}", LockTimeout + IdleInTransactionTimeout, nameof(GateTimeout),
+            GateTimeout,
             "or applications see errors before the final sync has ended");
         Distinct(nameof(MigrationLock), MigrationLock, nameof(GlobalLock), GlobalLock);
         Distinct(nameof(MigrationLock), MigrationLock, nameof(ExecutorLock), ExecutorLock);
@@ -102,7 +112,8 @@ public sealed record SwitchoverLimits
     {
         if (value == other)
         {
-            throw Wrong(string.Create(CultureInfo.InvariantCulture, $"{name} ({value}) and {otherName} ({other}) must be different numbers"));
+            throw Wrong(
+                string.Create(CultureInfo.InvariantCulture, $"{name} ({value}) and {otherName} ({other}) must be different numbers"));
         }
     }
 

@@ -12,7 +12,9 @@ public sealed record SwitchoverLogEntry
     /// <summary>The participant that appended it; null when the row cannot be read.</summary>
     public Guid? Node { get; init; }
 
-    /// <summary>What it says: hello, reset, reset-end, execute, pause, paused, done, status, error or cancel; invalid when the row cannot be read.</summary>
+    /// <summary>
+    /// What it says: hello, reset, reset-end, execute, pause, paused, done, status, error or cancel; invalid when the row cannot be read.
+    /// </summary>
     public required string Type { get; init; }
 
     /// <summary>The message it answers; null when it answers none.</summary>

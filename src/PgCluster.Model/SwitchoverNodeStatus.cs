@@ -32,7 +32,8 @@ public sealed record SwitchoverConnectionCount
     public string Version { get; init; } = "";
 
     /// <summary>
-    /// A to D out of the name: participant or application on the current database, participant or application on the next one; empty when the name has none.
+    /// A to D out of the name: participant or application on the current database, participant or application on the next one; empty when
+    /// the name has none.
     /// </summary>
     public string Type { get; init; } = "";
 

@@ -9,10 +9,14 @@ public sealed record SwitchoverOptions
     /// <summary>libpq URI of the database it is to use; its role is a superuser or may do what <see cref="Engine"/> needs.</summary>
     public required string TargetUri { get; init; }
 
-    /// <summary>How the target's server reaches the source, when that differs from <see cref="SourceUri"/>; null when not. For the logical engine.</summary>
+    /// <summary>
+    /// How the target's server reaches the source, when that differs from <see cref="SourceUri"/>; null when not. For the logical engine.
+    /// </summary>
     public string? SourceUriForTarget { get; init; }
 
-    /// <summary>How the source's server reaches the target, when that differs from <see cref="TargetUri"/>; null when not. For the way back.</summary>
+    /// <summary>
+    /// How the source's server reaches the target, when that differs from <see cref="TargetUri"/>; null when not. For the way back.
+    /// </summary>
     public string? TargetUriForSource { get; init; }
 
     /// <summary>How the data is carried.</summary>
@@ -51,7 +55,9 @@ public sealed record SwitchoverOptions
     /// <summary>Changes that the target may lack, in bytes of WAL or rows of the change log, when clients are stopped.</summary>
     public long MaxLag { get; init; } = 1_000_000;
 
-    /// <summary>Keep the source following the target after the flip, so that there is a way back until the switchover is completed.</summary>
+    /// <summary>
+    /// Keep the source following the target after the flip, so that there is a way back until the switchover is completed.
+    /// </summary>
     public bool WayBack { get; init; } = true;
 }
 
@@ -80,17 +86,23 @@ public enum SwitchoverEngine
     /// <summary>PostgreSQL's own publication and subscription.</summary>
     Logical,
 
-    /// <summary>Triggers that log the keys of changed rows, and syncs that bring those rows over: for servers without logical replication.</summary>
+    /// <summary>
+    /// Triggers that log the keys of changed rows, and syncs that bring those rows over: for servers without logical replication.
+    /// </summary>
     Changelog,
 }
 
-/// <summary>How clients are held back while the last changes are carried over. In each of them the tables are locked against writes as well.</summary>
+/// <summary>
+/// How clients are held back while the last changes are carried over. In each of them the tables are locked against writes as well.
+/// </summary>
 public enum SwitchoverStop
 {
     /// <summary>The cluster's poolers are paused and afterwards lead to the target: applications notice nothing.</summary>
     Pooler = 0,
 
-    /// <summary>Applications with the gate of PgCluster.Switchover wait at their next checkout and then open connections to the target.</summary>
+    /// <summary>
+    /// Applications with the gate of PgCluster.Switchover wait at their next checkout and then open connections to the target.
+    /// </summary>
     Gate,
 
     /// <summary>Nobody is held back: writers wait for the locks, and after the flip the source refuses writes of every role.</summary>
@@ -103,7 +115,9 @@ public enum SwitchoverVerify
     /// <summary>Nothing.</summary>
     None = 0,
 
-    /// <summary>Row counts of every table, and checksums of every row of a small table and of one row in a hundred of a large one.</summary>
+    /// <summary>
+    /// Row counts of every table, and checksums of every row of a small table and of one row in a hundred of a large one.
+    /// </summary>
     Sample,
 
     /// <summary>Row counts and checksums of every row.</summary>

@@ -107,10 +107,14 @@ public enum SwitchoverPointer
 /// <param name="RemainingSeconds">Seconds left at the speed so far; null before there is one.</param>
 /// <param name="CurrentTable">A table being copied; empty when none.</param>
 public sealed record SwitchoverProgress(
-    int Tables, int TablesDone, long Rows, long RowsExpected, long Bytes, long BytesExpected, double ElapsedSeconds, double? RemainingSeconds, string CurrentTable)
+    int Tables, int TablesDone, long Rows, long RowsExpected, long Bytes, long BytesExpected, double ElapsedSeconds,
+    double? RemainingSeconds, string CurrentTable)
 {
     /// <summary>Tables, rows, bytes and the time left, in one line.</summary>
     public override string ToString() => FormattableString.Invariant(
-        $"{TablesDone} of {Tables} tables, {Rows:N0} of about {RowsExpected:N0} rows, {Bytes >> 20:N0} of about {BytesExpected >> 20:N0} MiB")
-        + ((long?)RemainingSeconds is > 0 and var left ? FormattableString.Invariant($", {left / 3600}:{left / 60 % 60:00}:{left % 60:00} left") : "");
+        $"{TablesDone} of {Tables} tables, {Rows:N0} of about {RowsExpected:N0} rows, {Bytes >> 20:N0} of about ")
+        + FormattableString.Invariant($"{BytesExpected >> 20:N0} MiB")
+        + ((long?)RemainingSeconds is > 0 and var left
+            ? FormattableString.Invariant($", {left / 3600}:{left / 60 % 60:00}:{left % 60:00} left")
+            : "");
 }

@@ -6,8 +6,8 @@ namespace PgCluster;
 public sealed record WriteGapOptions
 {
     /// <summary>
-    /// libpq URI of the clients' route, postgresql://user@host:port/database?sslmode=disable: the pooler, as a rule. A password in it is used and never
-    /// shown; without one PGPASSWORD and the password file apply, as with every libpq client.
+    /// libpq URI of the clients' route, postgresql://user@host:port/database?sslmode=disable: the pooler, as a rule. A password in it is
+    /// used and never shown; without one PGPASSWORD and the password file apply, as with every libpq client.
     /// </summary>
     public required string Uri { get; init; }
 

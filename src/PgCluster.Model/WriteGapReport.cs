@@ -17,7 +17,9 @@ public sealed record WriteGapReport
     /// <summary>Longest time one single commit took, in milliseconds.</summary>
     public double LongestCommitMs { get; init; }
 
-    /// <summary>Writers that were without an acknowledged commit for ten seconds longer than the gap lasted, attempts to connect again included.</summary>
+    /// <summary>
+    /// Writers that were without an acknowledged commit for ten seconds longer than the gap lasted, attempts to connect again included.
+    /// </summary>
     public int HungWriters { get; init; }
 
     /// <summary>Statements or connections that ended in an error.</summary>
@@ -53,5 +55,6 @@ public sealed record WriteError(string Text, long Count, double AfterSeconds, do
 {
     /// <inheritdoc/>
     public override string ToString() => string.Create(
-        CultureInfo.InvariantCulture, $"{Count} x {Text} ({AfterSeconds:0.0}{(LastAfterSeconds - AfterSeconds >= 0.1 ? $" to {LastAfterSeconds:0.0}" : "")} s)");
+        CultureInfo.InvariantCulture,
+        $"{Count} x {Text} ({AfterSeconds:0.0}{(LastAfterSeconds - AfterSeconds >= 0.1 ? $" to {LastAfterSeconds:0.0}" : "")} s)");
 }

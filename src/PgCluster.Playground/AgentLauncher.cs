@@ -15,7 +15,8 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
         if (!File.Exists(_executable))
         {
             throw new PgClusterException(
-                Reason.MissingProgram, $"The agent '{_executable}' is missing: name the executable 'pgcluster' or 'pgcluster.dll' (AgentExecutable).")
+                Reason.MissingProgram,
+                $"The agent '{_executable}' is missing: name the executable 'pgcluster' or 'pgcluster.dll' (AgentExecutable).")
             {
                 Target = _executable,
             };
@@ -24,7 +25,8 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
 
     public async Task LaunchAsync(PlaygroundRun run, CancellationToken cancellationToken)
     {
-        var (program, first) = await AgentProgram.PrepareAsync(_executable, run.Home.Account, run.Paths.Of("agent"), run.Time, cancellationToken);
+        var (program, first) = await AgentProgram.PrepareAsync(
+            _executable, run.Home.Account, run.Paths.Of("agent"), run.Time, cancellationToken);
         foreach (var server in run.State.Servers)
         {
             await run.StartAsync(
@@ -55,7 +57,8 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
         {
             if (!await ListensAsync(port, cancellationToken))
             {
-                return string.Create(CultureInfo.InvariantCulture, $"{name} to serve on {PlaygroundFiles.Address(PlaygroundFiles.Host, port)}");
+                return string.Create(
+                    CultureInfo.InvariantCulture, $"{name} to serve on {PlaygroundFiles.Address(PlaygroundFiles.Host, port)}");
             }
         }
 

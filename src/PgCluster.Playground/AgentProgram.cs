@@ -29,7 +29,9 @@ internal static class AgentProgram
         return File.Exists(executable) ? executable : executable + ".dll";
     }
 
-    /// <summary>Gives a program its execute bits where none is set: packages of NuGet, by which PowerShell installs modules, lose them.</summary>
+    /// <summary>
+    /// Gives a program its execute bits where none is set: packages of NuGet, by which PowerShell installs modules, lose them.
+    /// </summary>
     /// <exception cref="PgClusterException">Only somebody else may.</exception>
     internal static void MakeExecutable(string path)
     {
@@ -54,7 +56,10 @@ internal static class AgentProgram
         catch (Exception e) when (e is UnauthorizedAccessException or IOException)
         {
             throw new PgClusterException(
-                Reason.MissingProgram, $"The agent '{path}' is not executable, because it was installed from a package, and this user may not change that. Its owner, or root, does it once: chmod a+x '{path}'", e)
+                Reason.MissingProgram,
+                $"The agent '{path}' is not executable, because it was installed from a package, and this user may not change that. "
+                    + $"Its owner, or root, does it once: chmod a+x '{path}'",
+                e)
             {
                 Target = path,
             };
@@ -64,7 +69,8 @@ internal static class AgentProgram
     private static string FindDotnet() =>
         Environment.ProcessPath is { } path && Path.GetFileNameWithoutExtension(path) == "dotnet" ? path : "dotnet";
 
-    private static async Task<string> MakeReadableAsync(string path, OsAccount? account, string copy, TimeProvider time, CancellationToken cancellationToken)
+    private static async Task<string> MakeReadableAsync(
+        string path, OsAccount? account, string copy, TimeProvider time, CancellationToken cancellationToken)
     {
         if (account is null)
         {
@@ -81,7 +87,9 @@ internal static class AgentProgram
         // By way of a directory of root's own: in the user's, root would follow that user's links.
         // Not in TMPDIR, which may be closed to that user.
         var staged = (await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand("mktemp", ["-d", "/tmp/pgcluster-agent-XXXXXXXX"]), Reason.PlaygroundFailed, CopyBudget, time, cancellationToken)).Trim();
+            new ProgramCommand("mktemp", ["-d", "/tmp/pgcluster-agent-XXXXXXXX"]), Reason.PlaygroundFailed, CopyBudget, time,
+            cancellationToken))
+            .Trim();
         try
         {
             PrivateDirectory.Create(copy, account);

@@ -19,7 +19,8 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         ? null
         : OsAccount.Find("postgres") ?? throw new PgClusterException(
             Reason.MissingProgram,
-            "The user 'postgres' is missing, and PostgreSQL does not run as root; on Debian and Ubuntu the package 'postgresql-common' makes it.")
+            "The user 'postgres' is missing, and PostgreSQL does not run as root; "
+                + "on Debian and Ubuntu the package 'postgresql-common' makes it.")
         {
             Target = "postgres",
         };
@@ -36,7 +37,8 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         }
 
         RefuseForeign();
-        return Directory.EnumerateDirectories(Root).Where(directory => PlaygroundName.IsValid(Path.GetFileName(directory))).Order(StringComparer.Ordinal);
+        return Directory.EnumerateDirectories(Root).Where(directory => PlaygroundName.IsValid(Path.GetFileName(directory)))
+            .Order(StringComparer.Ordinal);
     }
 
     /// <summary>Makes the directory when it is missing.</summary>
@@ -51,7 +53,9 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         RefuseForeign();
     }
 
-    /// <summary>What stands in it says which processes are ended, by root too: its place may be one where anybody can make directories.</summary>
+    /// <summary>
+    /// What stands in it says which processes are ended, by root too: its place may be one where anybody can make directories.
+    /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
     internal void RefuseForeign()
     {
@@ -78,7 +82,8 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
     }
 
     /// <summary>Writes a file that only the playground's user reads.</summary>
-    internal void Write(string path, string content) => DurableFile.Write(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite, Account);
+    internal void Write(string path, string content) =>
+        DurableFile.Write(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite, Account);
 
     /// <summary>Takes a lock that other processes see too; it goes with its holder.</summary>
     internal async Task<IDisposable> LockAsync(string name, CancellationToken cancellationToken)
@@ -89,7 +94,9 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
             try
             {
                 using var rights = FileRights.Of(Account);
-                return new FileStream(Path.Combine(Root, name), FileMode.OpenOrCreate, Account is null ? FileAccess.ReadWrite : FileAccess.Read, FileShare.None);
+                return new FileStream(
+                    Path.Combine(Root, name), FileMode.OpenOrCreate, Account is null ? FileAccess.ReadWrite : FileAccess.Read,
+                    FileShare.None);
             }
             catch (IOException) when (time.GetElapsedTime(began) < LockTimeout)
             {
@@ -98,7 +105,8 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
             catch (IOException e)
             {
                 throw new PgClusterException(
-                    Reason.PlaygroundFailed, $"Waited {LockTimeout.TotalSeconds} s for the lock '{Path.Combine(Root, name)}': another playground is being made.", e);
+                    Reason.PlaygroundFailed,
+                    $"Waited {LockTimeout.TotalSeconds} s for the lock '{Path.Combine(Root, name)}': another playground is being made.", e);
             }
         }
     }
@@ -106,6 +114,7 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
     private static string DefaultPath()
     {
         var parent = Directory.Exists("/var/tmp") ? "/var/tmp" : Path.GetTempPath();
-        return Path.Combine(parent, "pgcluster-playground" + (!OperatingSystem.IsLinux() || OsAccount.IsRoot ? "" : $"-{OsAccount.CurrentUserId}"));
+        return Path.Combine(
+            parent, "pgcluster-playground" + (!OperatingSystem.IsLinux() || OsAccount.IsRoot ? "" : $"-{OsAccount.CurrentUserId}"));
     }
 }

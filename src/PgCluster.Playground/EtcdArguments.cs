@@ -9,7 +9,9 @@ internal static class EtcdArguments
     /// <param name="dataDirectory">Its data directory.</param>
     /// <param name="token">Tells this cluster from every other.</param>
     /// <param name="tls">The certificates that clients and members have to show; null for none.</param>
-    internal static IReadOnlyList<string> Of(IReadOnlyList<PlaygroundState.EtcdMember> members, PlaygroundState.EtcdMember member, string dataDirectory, string token, TlsConfig? tls = null)
+    internal static IReadOnlyList<string> Of(
+        IReadOnlyList<PlaygroundState.EtcdMember> members, PlaygroundState.EtcdMember member, string dataDirectory, string token,
+        TlsConfig? tls = null)
     {
         var endpoint = PlaygroundFiles.Url(tls is not null, member.Host, member.ClientPort);
         return
@@ -35,6 +37,9 @@ internal static class EtcdArguments
 
         string[] Certificates(string prefix) => tls is null
             ? []
-            : [prefix + "cert-file", tls.CertFile, prefix + "key-file", tls.KeyFile, prefix + "trusted-ca-file", tls.CaFile, prefix + "client-cert-auth"];
+            : [
+                prefix + "cert-file", tls.CertFile, prefix + "key-file", tls.KeyFile, prefix + "trusted-ca-file", tls.CaFile,
+                prefix + "client-cert-auth"
+            ];
     }
 }

@@ -7,7 +7,9 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Playground;
 
-/// <summary>What keeps the machine's other users out of a playground: its passwords and certificates, and the files that have them.</summary>
+/// <summary>
+/// What keeps the machine's other users out of a playground: its passwords and certificates, and the files that have them.
+/// </summary>
 internal static class PlaygroundAccess
 {
     private const string Superuser = "postgres";
@@ -18,20 +20,25 @@ internal static class PlaygroundAccess
     internal static string NewPassword() => RandomNumberGenerator.GetHexString(32, lowercase: true);
 
     /// <summary>libpq URI of a pooler's clients.</summary>
-    internal static string ClientUri(PlaygroundState state, PlaygroundState.Pooler pooler) => Uri(state, PlaygroundFiles.AppUser, pooler.Host, pooler.Port);
+    internal static string ClientUri(PlaygroundState state, PlaygroundState.Pooler pooler) =>
+        Uri(state, PlaygroundFiles.AppUser, pooler.Host, pooler.Port);
 
     /// <summary>libpq URI of a server's superuser.</summary>
-    internal static string ServerUri(PlaygroundState state, PlaygroundState.Server server) => Uri(state, Superuser, server.Host, server.Port);
+    internal static string ServerUri(PlaygroundState state, PlaygroundState.Server server) =>
+        Uri(state, Superuser, server.Host, server.Port);
 
     /// <summary>The application's is another one: its URI is shown and handed to programs, and must make nobody a superuser.</summary>
-    internal static string? PasswordOf(PlaygroundState state, string role) => role == PlaygroundFiles.AppUser && state.Password is { } password
-        ? Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(password)), 0, 12)
-        : state.Password;
+    internal static string? PasswordOf(PlaygroundState state, string role) =>
+        role == PlaygroundFiles.AppUser && state.Password is { } password
+            ? Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(password)), 0, 12)
+            : state.Password;
 
     /// <summary>How servers and poolers ask who comes.</summary>
     internal static string Method(PlaygroundState state) => state.Password is null ? "trust" : "scram-sha-256";
 
-    /// <summary>Statements that give the roles their passwords. Nobody guesses a random one, so further rounds would only slow every login.</summary>
+    /// <summary>
+    /// Statements that give the roles their passwords. Nobody guesses a random one, so further rounds would only slow every login.
+    /// </summary>
     internal static string Statements(PlaygroundState state) =>
         string.Concat(Roles.Select(role => $"ALTER ROLE {role} PASSWORD '{ScramVerifier.Of(PasswordOf(state, role)!, iterations: 1)}'\n"));
 
@@ -42,7 +49,8 @@ internal static class PlaygroundAccess
     /// <summary>Writes the password files of libpq, of PgBouncer and of its console.</summary>
     internal static void WritePasswords(PlaygroundState state, PlaygroundPaths paths, Action<string, string> write)
     {
-        write(paths.UserList, string.Concat(new[] { PlaygroundFiles.AppUser, Superuser, ConsoleUser }.Select(role => $"\"{role}\" \"{PasswordOf(state, role)}\"\n")));
+        write(paths.UserList, string.Concat(
+            new[] { PlaygroundFiles.AppUser, Superuser, ConsoleUser }.Select(role => $"\"{role}\" \"{PasswordOf(state, role)}\"\n")));
         if (state.Password is not null)
         {
             write(paths.Passwords, string.Concat(Roles.Append(ConsoleUser).Select(role => $"*:*:*:{role}:{PasswordOf(state, role)}\n")));
@@ -51,13 +59,15 @@ internal static class PlaygroundAccess
     }
 
     /// <summary>Where its certificates are.</summary>
-    internal static TlsConfig Certificates(PlaygroundPaths paths) => new() { CaFile = paths.Of("ca.crt"), CertFile = paths.Of("host.crt"), KeyFile = paths.Of("host.key") };
+    internal static TlsConfig Certificates(PlaygroundPaths paths) =>
+        new() { CaFile = paths.Of("ca.crt"), CertFile = paths.Of("host.crt"), KeyFile = paths.Of("host.key") };
 
     /// <summary>Writes one certificate for all its hosts, of an authority that signs no other. A node's name makes it a member's.</summary>
     internal static void WriteCertificates(PlaygroundState state, PlaygroundPaths paths, TimeProvider time, Action<string, string> write)
     {
         using var authority = new CertificateAuthority(time, $"playground {state.Name}");
-        var (certificate, key) = authority.Issue(state.Servers[0].Name, [.. state.Poolers.Select(pooler => IPAddress.Parse(pooler.Host)).Except([IPAddress.Loopback])]);
+        var (certificate, key) = authority.Issue(
+            state.Servers[0].Name, [.. state.Poolers.Select(pooler => IPAddress.Parse(pooler.Host)).Except([IPAddress.Loopback])]);
         var files = Certificates(paths);
         write(files.CaFile, authority.Certificate);
         write(files.CertFile, certificate);
@@ -65,5 +75,6 @@ internal static class PlaygroundAccess
     }
 
     private static string Uri(PlaygroundState state, string role, string host, int port) =>
-        $"postgresql://{role}{(PasswordOf(state, role) is { } password ? ":" + password : "")}@{PlaygroundFiles.Address(host, port)}/{PlaygroundFiles.AppDatabase}";
+        $"postgresql://{role}{(PasswordOf(state, role) is { } password ? ":" + password : "")}@{PlaygroundFiles.Address(host, port)}/"
+            + $"{PlaygroundFiles.AppDatabase}";
 }

@@ -49,11 +49,14 @@ internal static class PlaygroundFiles
 
     /// <summary>When a standby that is silent counts as gone.</summary>
     private static string[] Timeouts(ClusterManager manager) => IPlaygroundHosts.For(manager)?.Timeouts
-        ?? ["wal_sender_timeout = 10s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 5", "tcp_keepalives_interval = 1", "tcp_keepalives_count = 3"];
+        ?? [
+            "wal_sender_timeout = 10s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 5", "tcp_keepalives_interval = 1",
+            "tcp_keepalives_count = 3"
+        ];
 
     /// <summary>
-    /// The others, so that every node has its list ready for when it becomes the primary; empty when nobody waits, and where Pacemaker's resource agent keeps the list: it refuses a server
-    /// that has one of its own.
+    /// The others, so that every node has its list ready for when it becomes the primary; empty when nobody waits, and where Pacemaker's
+    /// resource agent keeps the list: it refuses a server that has one of its own.
     /// </summary>
     internal static string SynchronousStandbys(PlaygroundState state, string server)
     {
@@ -63,7 +66,9 @@ internal static class PlaygroundFiles
             : "";
     }
 
-    /// <summary>PgBouncer's template: {{.Host}} and {{.Port}} are the primary's; after a switchover they and {{.Database}} are the other database's.</summary>
+    /// <summary>
+    /// PgBouncer's template: {{.Host}} and {{.Port}} are the primary's; after a switchover they and {{.Database}} are the other database's.
+    /// </summary>
     /// <param name="state">The playground.</param>
     /// <param name="paths">Where the playground's files are.</param>
     /// <param name="leaderTtl">leader.ttl: how long it takes until somebody else leads when a host is gone without a word.</param>
@@ -89,10 +94,12 @@ internal static class PlaygroundFiles
         "default_pool_size = 10",
         "ignore_startup_parameters = extra_float_digits",
         "",
-        "; How long clients wait after a server that could not be reached, even when the next one can: 15 s by default. With 0 PgBouncer would",
+        "; How long clients wait after a server that could not be reached, even when the next one can: 15 s by default. "
+            + "With 0 PgBouncer would",
         "; try again in a loop that takes a whole processor.",
         "server_login_retry = 0.1",
-        "; A host that is gone without a word: give up its connections at three quarters of leader.ttl, not after 15 min. Clients that come back wait by then, and",
+        "; A host that is gone without a word: give up its connections at three quarters of leader.ttl, not after 15 min. "
+            + "Clients that come back wait by then, and",
         "; nothing that leads nowhere is left when somebody else leads.",
         string.Create(CultureInfo.InvariantCulture, $"tcp_user_timeout = {leaderTtl.TotalMilliseconds * 0.75:0}"),
         .. ProductionTemplate.Keepalives(leaderTtl),
@@ -111,14 +118,15 @@ internal static class PlaygroundFiles
 
     /// <summary>A configuration with these options changed.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
-    internal static ClusterConfig With(IReadOnlyDictionary<string, string> settings, ClusterConfig config) => ConfigBinder.Bind(new ConfigSources
-    {
-        File = TomlReader.ParseUtf8(Encoding.UTF8.GetBytes(ConfigRenderer.Render(config, comments: false)), "cluster.toml"),
-        FileName = "cluster.toml",
-        WorkingDirectory = "/",
-        Environment = new Dictionary<string, string>(),
-        Flags = settings,
-    }).Config;
+    internal static ClusterConfig With(IReadOnlyDictionary<string, string> settings, ClusterConfig config) =>
+        ConfigBinder.Bind(new ConfigSources
+        {
+            File = TomlReader.ParseUtf8(Encoding.UTF8.GetBytes(ConfigRenderer.Render(config, comments: false)), "cluster.toml"),
+            FileName = "cluster.toml",
+            WorkingDirectory = "/",
+            Environment = new Dictionary<string, string>(),
+            Flags = settings,
+        }).Config;
 
     internal static ClusterConfig Cluster(PlaygroundState state, PlaygroundPaths paths, PlaygroundPrograms programs) =>
         Cluster(state, paths, programs, state.Tls ? PlaygroundAccess.Certificates(paths) : new TlsConfig());
@@ -136,7 +144,13 @@ internal static class PlaygroundFiles
             KeyFile = tls.KeyFile,
             Namespace = EtcdConfig.DefaultNamespace(state.Name),
         },
-        Postgres = new PostgresConfig { BinDirectory = programs.PostgresBin, ReplicationUser = ReplicationUser, Database = AppDatabase, PasswordFile = state.Password is null ? "" : paths.Passwords },
+        Postgres = new PostgresConfig
+        {
+            BinDirectory = programs.PostgresBin,
+            ReplicationUser = ReplicationUser,
+            Database = AppDatabase,
+            PasswordFile = state.Password is null ? "" : paths.Passwords
+        },
         Nodes =
         [
             .. state.Servers.Select((server, index) => new NodeConfig
@@ -168,7 +182,8 @@ internal static class PlaygroundFiles
         ],
     };
 
-    internal static ConfigList<string> EtcdEndpoints(PlaygroundState state) => [.. state.Etcd.Select(member => Url(state.Tls, member.Host, member.ClientPort))];
+    internal static ConfigList<string> EtcdEndpoints(PlaygroundState state) =>
+        [.. state.Etcd.Select(member => Url(state.Tls, member.Host, member.ClientPort))];
 
     internal static string Url(bool tls, string host, int port) => (tls ? "https://" : "http://") + Address(host, port);
 

@@ -22,15 +22,20 @@ internal sealed class PlaygroundManager
     private readonly Func<PlaygroundPrograms> _findPrograms;
 
     /// <summary>Makes it; nothing is touched before the first call.</summary>
-    /// <param name="baseDirectory">Directory below which playgrounds are; when null, pgcluster-playground in /var/tmp, with the user id added unless root.</param>
+    /// <param name="baseDirectory">
+    /// Directory below which playgrounds are; when null, pgcluster-playground in /var/tmp, with the user id added unless root.
+    /// </param>
     /// <param name="time">The clock of every wait; the system's when null.</param>
     public PlaygroundManager(string? baseDirectory = null, TimeProvider? time = null)
-        : this(baseDirectory, time ?? TimeProvider.System, options => new AgentLauncher(options.AgentExecutable), () => PlaygroundPrograms.Find())
+        : this(
+            baseDirectory, time ?? TimeProvider.System, options => new AgentLauncher(options.AgentExecutable),
+            () => PlaygroundPrograms.Find())
     {
     }
 
     internal PlaygroundManager(
-        string? baseDirectory, TimeProvider time, Func<PlaygroundOptions, IPlaygroundLauncher> makeLauncher, Func<PlaygroundPrograms> findPrograms)
+        string? baseDirectory, TimeProvider time, Func<PlaygroundOptions, IPlaygroundLauncher> makeLauncher,
+        Func<PlaygroundPrograms> findPrograms)
     {
         if (!OperatingSystem.IsLinux())
         {
@@ -52,7 +57,8 @@ internal sealed class PlaygroundManager
     /// <param name="cancellationToken">Ends it; what was made is taken away again.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, <see cref="Reason.MissingProgram"/>,
     /// <see cref="Reason.AccessDenied"/>, or <see cref="Reason.PlaygroundFailed"/> with the end of the log of what failed.</exception>
-    public async Task<PlaygroundInfo> CreateAsync(PlaygroundOptions options, IProgress<string>? progress, CancellationToken cancellationToken)
+    public async Task<PlaygroundInfo> CreateAsync(
+        PlaygroundOptions options, IProgress<string>? progress, CancellationToken cancellationToken)
     {
         options.Validate();
         new PlaygroundPaths(Path.Combine(_home.Root, options.Name)).Validate();
@@ -88,7 +94,9 @@ internal sealed class PlaygroundManager
             }
             catch (PgClusterException left)
             {
-                throw new PgClusterException(Reason.PlaygroundFailed, $"{error.Message}\nIt could not be taken away either: {left.Message}", e) { Target = options.Name };
+                throw new PgClusterException(
+                    Reason.PlaygroundFailed, $"{error.Message}\nIt could not be taken away either: {left.Message}",
+                    e) { Target = options.Name };
             }
 
             if (ReferenceEquals(error, e))
@@ -125,10 +133,13 @@ internal sealed class PlaygroundManager
 
     /// <summary>With daemons that can be followed, where nothing else was asked for.</summary>
     private static IReadOnlyDictionary<string, string> WithHandoff(PlaygroundRun run, IReadOnlyDictionary<string, string> settings) =>
-        settings.ContainsKey(HandoffOption) || !run.Paths.HasRoomForHandoff(run.State.Name) ? settings : new Dictionary<string, string>(settings) { [HandoffOption] = run.Paths.Handoff };
+        settings.ContainsKey(HandoffOption) || !run.Paths.HasRoomForHandoff(run.State.Name)
+            ? settings
+            : new Dictionary<string, string>(settings) { [HandoffOption] = run.Paths.Handoff };
 
     private async Task BringUpAsync(
-        PlaygroundRun run, IPlaygroundLauncher launcher, IReadOnlyDictionary<string, string> settings, Steps progress, CancellationToken cancellationToken)
+        PlaygroundRun run, IPlaygroundLauncher launcher, IReadOnlyDictionary<string, string> settings, Steps progress,
+        CancellationToken cancellationToken)
     {
         PlaygroundAccess.WritePasswords(run.State, run.Paths, run.Write);
         if (run.State.Tls)
@@ -167,7 +178,8 @@ internal sealed class PlaygroundManager
         if (Directory.Exists(root))
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, $"A playground named '{options.Name}' is there already, in {root}: remove it first, or choose another name.")
+                Reason.InvalidArgument,
+                $"A playground named '{options.Name}' is there already, in {root}: remove it first, or choose another name.")
             {
                 Target = options.Name,
             };
@@ -205,7 +217,8 @@ internal sealed class PlaygroundManager
         PlaygroundState WithLoopback(PlaygroundState state)
         {
             var servers = Enumerable.Range(1, options.Nodes)
-                .Select(i => new PlaygroundState.Server(string.Create(CultureInfo.InvariantCulture, $"pg{i:00}"), Port(), Port(), Port())).ToList();
+                .Select(i => new PlaygroundState.Server(string.Create(CultureInfo.InvariantCulture, $"pg{i:00}"), Port(), Port(), Port()))
+                .ToList();
             return state with
             {
                 Servers = servers,
@@ -226,7 +239,9 @@ internal sealed class PlaygroundManager
             run.Home.Make(run.Paths.Of(member.Name));
             await run.StartAsync(
                 member.Name, run.Paths.Log(member.Name, "etcd"), run.Programs.Etcd,
-                EtcdArguments.Of(run.State.Etcd, member, Path.Combine(run.Paths.Of(member.Name), "data"), run.State.Id, run.State.Tls ? PlaygroundAccess.Certificates(run.Paths) : null),
+                EtcdArguments.Of(
+                    run.State.Etcd, member, Path.Combine(run.Paths.Of(member.Name), "data"), run.State.Id,
+                    run.State.Tls ? PlaygroundAccess.Certificates(run.Paths) : null),
                 cancellationToken);
         }
     }
@@ -256,7 +271,8 @@ internal sealed class PlaygroundManager
 
         var origin = run.Paths.Data(run.Primary.Name);
         await template.CopyForAsync(run.State, source, origin, cancellationToken);
-        await Task.WhenAll(run.State.Servers.Skip(1).Select(server => template.CopyAsync(origin, run.Paths.Data(server.Name), cancellationToken)));
+        await Task.WhenAll(
+            run.State.Servers.Skip(1).Select(server => template.CopyAsync(origin, run.Paths.Data(server.Name), cancellationToken)));
         await Task.WhenAll(run.State.Servers.Select(MakeAsync));
 
         async Task MakeAsync(PlaygroundState.Server server)
@@ -300,7 +316,8 @@ internal sealed class PlaygroundManager
             var others = _home.Playgrounds().Select(Path.GetFileName).ToList();
             throw new PgClusterException(
                 Reason.PlaygroundNotFound,
-                $"No playground named '{name}' is in {_home.Root}; {(others.Count == 0 ? "there is none at all" : $"there are: {string.Join(", ", others)}")}.")
+                $"No playground named '{name}' is in {_home.Root}; "
+                    + $"{(others.Count == 0 ? "there is none at all" : $"there are: {string.Join(", ", others)}")}.")
             {
                 Target = name,
             };
@@ -310,7 +327,8 @@ internal sealed class PlaygroundManager
         return PlaygroundState.TryRead(root) is { } state && state.Name == name
             ? state
             : throw new PgClusterException(
-                Reason.PlaygroundFailed, $"'{Path.Combine(root, PlaygroundState.FileName)}' cannot be read: end what runs there by hand and delete the directory.")
+                Reason.PlaygroundFailed,
+                $"'{Path.Combine(root, PlaygroundState.FileName)}' cannot be read: end what runs there by hand and delete the directory.")
             {
                 Target = name,
             };
@@ -346,7 +364,8 @@ internal sealed class PlaygroundManager
             EtcdEndpoints = [.. PlaygroundFiles.EtcdEndpoints(state)],
             Servers = servers,
             Poolers = [.. state.Poolers.Select(pooler => new PlaygroundPooler(
-                pooler.Name, PlaygroundAccess.ClientUri(state, pooler), started.Find(process => process.Name == PoolerPrefix + pooler.Name)?.Pid ?? 0, paths.PoolerConfig(pooler.Name)))],
+                pooler.Name, PlaygroundAccess.ClientUri(state, pooler),
+                started.Find(process => process.Name == PoolerPrefix + pooler.Name)?.Pid ?? 0, paths.PoolerConfig(pooler.Name)))],
             Processes = processes,
             Running = state.Ready && processes.All(process => process.Pid > 0),
         };
@@ -362,14 +381,18 @@ internal sealed class PlaygroundManager
 
     private static string PidFileOf(PlaygroundState state, PlaygroundPaths paths, string process) =>
         process.StartsWith(PoolerPrefix, StringComparison.Ordinal) ? paths.PoolerPidFile(process[PoolerPrefix.Length..])
-        : paths.HandoffOwner(state.Name, process.StartsWith(AgentPrefix, StringComparison.Ordinal) ? "supervise-" + process[AgentPrefix.Length..] : process);
+        : paths.HandoffOwner(
+            state.Name, process.StartsWith(AgentPrefix, StringComparison.Ordinal) ? "supervise-" + process[AgentPrefix.Length..] : process);
 
     /// <summary>The process that has taken the place of the one that was started (Restart-PgPooler, Update-PgDaemon); 0 for none.</summary>
     private static int SuccessorOf(PlaygroundState state, string pidFile)
     {
         try
         {
-            return int.TryParse(File.ReadAllText(pidFile), CultureInfo.InvariantCulture, out var pid) && ProcessStat.HasEnvironment(pid, PlaygroundRun.Marker, state.Id) ? pid : 0;
+            return int.TryParse(File.ReadAllText(pidFile), CultureInfo.InvariantCulture, out var pid)
+                && ProcessStat.HasEnvironment(pid, PlaygroundRun.Marker, state.Id)
+                ? pid
+                : 0;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -381,7 +404,8 @@ internal sealed class PlaygroundManager
         IPlaygroundHosts.For(state.Manager)?.ServerOf(paths, name)
         ?? (DataDirectoryProcesses.FindPostmaster(paths.Data(name))?.Pid ?? 0, paths.Data(name), paths.ServerLog(name));
 
-    private static Exception Translate(Exception error, PlaygroundRun run, Steps steps, TimeSpan timeout, CancellationToken cancellationToken)
+    private static Exception Translate(
+        Exception error, PlaygroundRun run, Steps steps, TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (error is PgClusterException || cancellationToken.IsCancellationRequested)
         {
@@ -389,14 +413,17 @@ internal sealed class PlaygroundManager
         }
 
         var what = error is OperationCanceledException
-            ? string.Create(CultureInfo.InvariantCulture, $"was not ready within {timeout.TotalSeconds:0.###} s, at this step: {run.WaitsFor ?? steps.Last}.{Tails(run)}")
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"was not ready within {timeout.TotalSeconds:0.###} s, at this step: {run.WaitsFor ?? steps.Last}.{Tails(run)}")
             : $"could not be made: {error.Message}";
         return new PgClusterException(Reason.PlaygroundFailed, $"Playground {run.State.Name} {what}", error) { Target = run.State.Name };
     }
 
     /// <summary>The last words of every server and agent: one of them says why it hangs.</summary>
     private static string Tails(PlaygroundRun run) => string.Concat(
-        run.State.Processes.Where(process => process.Name.StartsWith(AgentPrefix, StringComparison.Ordinal)).Select(process => (process.Name, process.LogFile))
+        run.State.Processes.Where(process => process.Name.StartsWith(AgentPrefix, StringComparison.Ordinal))
+            .Select(process => (process.Name, process.LogFile))
             .Concat(run.State.Servers.Select(server => ("postgres-" + server.Name, ServerOf(run.State, run.Paths, server.Name).LogFile)))
             .Select(log => $"\n--- {log.Item1}:\n{LogTail.Read(log.Item2)}"));
 

@@ -8,7 +8,10 @@ internal sealed record PlaygroundOptions
     /// <summary>Its name, and its cluster's: a letter, then letters, digits, hyphens or underscores, at most 32 in all.</summary>
     public string Name { get; init; } = "playground";
 
-    /// <summary>What holds the cluster together. With Pacemaker each server has a host of its own, made of namespaces, which only root can do; one such playground at a time.</summary>
+    /// <summary>
+    /// What holds the cluster together. With Pacemaker each server has a host of its own, made of namespaces, which only root can do; one
+    /// such playground at a time.
+    /// </summary>
     public ClusterManager Manager { get; init; }
 
     /// <summary>PostgreSQL servers, 1 to 9, with Pacemaker at least 3: pg01 is the first primary.</summary>
@@ -20,7 +23,9 @@ internal sealed record PlaygroundOptions
     /// <summary>True when every commit waits for one standby; with Pacemaker always.</summary>
     public bool Synchronous { get; init; } = true;
 
-    /// <summary>True when etcd and the agents want a certificate that only the playground's user has: for a machine with other users.</summary>
+    /// <summary>
+    /// True when etcd and the agents want a certificate that only the playground's user has: for a machine with other users.
+    /// </summary>
     public bool Tls { get; init; }
 
     /// <summary>Options of its configuration, by path, for example leader.ttl: what they are otherwise is the product's default.</summary>
@@ -53,7 +58,9 @@ internal sealed record PlaygroundOptions
 
         if (EtcdMemberCount is not (1 or 3 or 5))
         {
-            throw Invalid(nameof(EtcdMembers), $"A playground has 1, 3 or 5 members of etcd, not {EtcdMembers}: an even number survives no more failures than one less.");
+            throw Invalid(
+                nameof(EtcdMembers),
+                $"A playground has 1, 3 or 5 members of etcd, not {EtcdMembers}: an even number survives no more failures than one less.");
         }
 
         Hosts?.Validate(this);
@@ -64,7 +71,9 @@ internal sealed record PlaygroundOptions
 
         if (PlaygroundFiles.With(Settings, new ClusterConfig { Name = Name, Manager = Manager }).Manager != Manager)
         {
-            throw Invalid(nameof(Settings), "What holds the cluster together is chosen when the playground is made (Manager), not by the option cluster.manager.");
+            throw Invalid(
+                nameof(Settings),
+                "What holds the cluster together is chosen when the playground is made (Manager), not by the option cluster.manager.");
         }
     }
 

@@ -20,7 +20,8 @@ internal sealed record PlaygroundPaths(string Root)
     internal string Handoff => Path.Combine(Root, "h");
 
     /// <summary>False where the sockets of daemons would have longer paths than a system takes: these cannot be followed then.</summary>
-    internal bool HasRoomForHandoff(string cluster) => Encoding.UTF8.GetByteCount(Path.Combine(Handoff, cluster, "supervise-pg01", "1234567890.sock")) <= MaxSocketPath;
+    internal bool HasRoomForHandoff(string cluster) =>
+        Encoding.UTF8.GetByteCount(Path.Combine(Handoff, cluster, "supervise-pg01", "1234567890.sock")) <= MaxSocketPath;
 
     /// <summary>The file that names the process which is at work as a daemon.</summary>
     internal string HandoffOwner(string cluster, string daemon) => Path.Combine(Handoff, cluster, daemon, "owner");
@@ -56,7 +57,8 @@ internal sealed record PlaygroundPaths(string Root)
                 Reason.InvalidArgument,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"'{Root}' is too long a path: the Unix sockets below it would have {longest} bytes, and {MaxSocketPath} is the most a system takes. Choose a shorter base directory or name."))
+                    $"'{Root}' is too long a path: the Unix sockets below it would have {longest} bytes, and {MaxSocketPath} is the most a "
+                        + $"system takes. Choose a shorter base directory or name."))
             {
                 Target = Root,
             };

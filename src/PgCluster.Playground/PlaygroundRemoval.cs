@@ -5,8 +5,9 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Playground;
 
 /// <summary>
-/// Takes a playground away. Ends what was started for it and nothing else: a process has to have the pid and the moment of start that were written
-/// down, or the playground's mark in its environment, or be PostgreSQL working in one of its data directories; and it has to run under its user.
+/// Takes a playground away. Ends what was started for it and nothing else: a process has to have the pid and the moment of start that were
+/// written down, or the playground's mark in its environment, or be PostgreSQL working in one of its data directories; and it has to run
+/// under its user.
 /// </summary>
 internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory home, TimeProvider time)
 {
@@ -52,7 +53,9 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
 
         // Its state goes last: without that file, what could not be deleted is no playground and still takes its name.
         await DeleteAsync(
-            new("find", [_paths.Root, "-mindepth", "1", "-maxdepth", "1", "!", "-name", PlaygroundState.FileName, "-exec", "rm", "-rf", "{}", "+"]),
+            new(
+                "find",
+                [_paths.Root, "-mindepth", "1", "-maxdepth", "1", "!", "-name", PlaygroundState.FileName, "-exec", "rm", "-rf", "{}", "+"]),
             cancellationToken);
         await DeleteAsync(new("rm", ["-rf", _paths.Root]), cancellationToken);
 
@@ -90,7 +93,8 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
 
     /// <summary>Sends each signal in turn and waits; SIGKILL comes last, and who survives that is an error.</summary>
     private async Task EndAsync(
-        Func<IEnumerable<ProcessIdentity>> find, string what, CancellationToken cancellationToken, params (UnixSignal Signal, TimeSpan Wait)[] stages)
+        Func<IEnumerable<ProcessIdentity>> find, string what, CancellationToken cancellationToken,
+        params (UnixSignal Signal, TimeSpan Wait)[] stages)
     {
         List<ProcessIdentity> left = [];
         foreach (var (signal, wait) in stages.Append((UnixSignal.Kill, KillGrace)))
@@ -122,7 +126,8 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
 
         throw new PgClusterException(
             Reason.PlaygroundFailed,
-            $"Of playground {state.Name}, {what} still run after SIGKILL: {string.Join(", ", left.Select(process => process.Pid.ToString(CultureInfo.InvariantCulture)))}.")
+            $"Of playground {state.Name}, {what} still run after SIGKILL: "
+                + $"{string.Join(", ", left.Select(process => process.Pid.ToString(CultureInfo.InvariantCulture)))}.")
         {
             Target = state.Name,
         };

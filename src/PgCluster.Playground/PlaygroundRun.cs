@@ -43,7 +43,8 @@ internal sealed class PlaygroundRun : IDisposable
 
     /// <summary>Starts a process in a session of its own and writes it down.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/> with the end of its log when it ends at once.</exception>
-    internal async Task StartAsync(string name, string logFile, string program, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
+    internal async Task StartAsync(
+        string name, string logFile, string program, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
     {
         using var process = await DetachedProcess.StartAsync(
             new ProgramCommand(program, arguments) { Account = Home.Account, WorkingDirectory = Paths.Root, Environment = _environment },
@@ -59,7 +60,9 @@ internal sealed class PlaygroundRun : IDisposable
             CancellationToken.None);
     }
 
-    /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/> with the end of its log when a process that was started has ended.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PlaygroundFailed"/> with the end of its log when a process that was started has ended.
+    /// </exception>
     internal void ThrowIfAnyEnded()
     {
         foreach (var process in State.Processes)
@@ -91,7 +94,11 @@ internal sealed class PlaygroundRun : IDisposable
     internal async Task<bool> IsHealthyAsync(string host, int port, CancellationToken cancellationToken)
     {
         var tls = PlaygroundAccess.Certificates(Paths);
-        _http ??= new SocketsHttpHandler { UseProxy = false, SslOptions = State.Tls ? GrpcCertificates.ForClient(new GrpcTlsOptions(tls.CaFile, tls.CertFile, tls.KeyFile)) : null };
+        _http ??= new SocketsHttpHandler
+        {
+            UseProxy = false,
+            SslOptions = State.Tls ? GrpcCertificates.ForClient(new GrpcTlsOptions(tls.CaFile, tls.CertFile, tls.KeyFile)) : null
+        };
         using var client = new HttpClient(_http, disposeHandler: false) { Timeout = TimeSpan.FromSeconds(2) };
         try
         {
@@ -126,7 +133,10 @@ internal sealed class PlaygroundRun : IDisposable
     }
 
     private static PgClusterException Ended(string name, string logFile) =>
-        new(Reason.PlaygroundFailed, $"{name} ended while the playground was being made. Its log says:\n{LogTail.Read(logFile)}") { Target = name };
+        new(Reason.PlaygroundFailed, $"{name} ended while the playground was being made. Its log says:\n{LogTail.Read(logFile)}")
+        {
+            Target = name
+        };
 
     /// <summary>The variables of a process of a playground: the caller's, without those that would speak to these programs.</summary>
     internal static Dictionary<string, string?> CleanEnvironment(string home)

@@ -32,7 +32,10 @@ internal sealed record PlaygroundState
     /// <summary>Every commit waits for one standby.</summary>
     public required bool Synchronous { get; init; }
 
-    /// <summary>The superuser's password. Null where none is asked for: on hosts that this machine has no way to, and in a playground of the first release.</summary>
+    /// <summary>
+    /// The superuser's password. Null where none is asked for: on hosts that this machine has no way to, and in a playground of the first
+    /// release.
+    /// </summary>
     public string? Password { get; init; }
 
     /// <summary>True when etcd and the agents want its certificate.</summary>

@@ -24,13 +24,17 @@ internal sealed class ReadyCheck(PlaygroundRun run, bool usesSlots) : IAsyncDisp
             return $"{missing.Name} to stream";
         }
 
-        // Their agents let standbys stream through slots soon after they came up: a moment's interruption that is over before anybody works here.
-        if (usesSlots && run.State.Servers.Skip(1).FirstOrDefault(server => !status.Slots.Any(s => s.Active && s.Name == SlotName.Of(server.Name))) is { } slotless)
+        // Their agents let standbys stream through slots soon after they came up: a moment's interruption that is over before anybody works
+        // here.
+        if (usesSlots
+            && run.State.Servers.Skip(1)
+                .FirstOrDefault(server => !status.Slots.Any(s => s.Active && s.Name == SlotName.Of(server.Name))) is { } slotless)
         {
             return $"{slotless.Name} to stream through its slot";
         }
 
-        if (run.State.Synchronous && streaming.Count > 0 && streaming.All(standby => standby.SyncState is not (SyncState.Sync or SyncState.Quorum)))
+        if (run.State.Synchronous && streaming.Count > 0
+            && streaming.All(standby => standby.SyncState is not (SyncState.Sync or SyncState.Quorum)))
         {
             return "a standby to be synchronous";
         }

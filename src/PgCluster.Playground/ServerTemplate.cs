@@ -57,14 +57,18 @@ internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms prog
             new ProgramCommand("cp", ["-a", "--reflink=auto", template, target]) { Account = home.Account },
             Reason.PlaygroundFailed, Budget, time, cancellationToken);
 
-    /// <summary>A copy whose roles have a playground's passwords, and which asks for them: the origin of that playground's servers.</summary>
+    /// <summary>
+    /// A copy whose roles have a playground's passwords, and which asks for them: the origin of that playground's servers.
+    /// </summary>
     internal async Task CopyForAsync(PlaygroundState state, string template, string target, CancellationToken cancellationToken)
     {
         await CopyAsync(template, target, cancellationToken);
         home.Write(Path.Combine(target, "pg_hba.conf"), PlaygroundAccess.HostAccess(state));
         if (state.Password is not null)
         {
-            await RunAsync("postgres", ["--single", "-F", "-D", target, "-c", "exit_on_error=on", "postgres"], PlaygroundAccess.Statements(state), cancellationToken);
+            await RunAsync(
+                "postgres", ["--single", "-F", "-D", target, "-c", "exit_on_error=on", "postgres"], PlaygroundAccess.Statements(state),
+                cancellationToken);
         }
     }
 

@@ -3,7 +3,9 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>One of the two databases, as the gate sees it: hands out connections that hold the application's lock, and takes them back.</summary>
+/// <summary>
+/// One of the two databases, as the gate sees it: hands out connections that hold the application's lock, and takes them back.
+/// </summary>
 internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverLimits limits, ILogger logger) : IAsyncDisposable
 {
     private const string InFailedTransaction = "25P02";
@@ -55,7 +57,8 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
     }
 
     /// <summary>
-    /// Releases the lock and gives the connection back. The pool would do so too, but not before the next one uses it: the world could never be stopped.
+    /// Releases the lock and gives the connection back. The pool would do so too, but not before the next one uses it: the world could
+    /// never be stopped.
     /// </summary>
     internal async Task ReturnAsync(NpgsqlConnection connection)
     {
@@ -68,7 +71,8 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
         }
         catch (Exception exception) when (exception is NpgsqlException or InvalidOperationException or TimeoutException)
         {
-            // A command still running, or a broken line: after this the connection is closed when it comes back, which ends its session and its locks.
+            // A command still running, or a broken line: after this the connection is closed when it comes back, which ends its session and
+            // its locks.
             GateLog.NotReleased(logger, Name, exception);
             Forget();
         }
@@ -85,8 +89,8 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
 
     private async Task<SwitchoverPointer> LockAndLookAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        // Barriers make these two transactions: in one, under repeatable read by default, the second would see what was before the wait for the lock,
-        // and write to a database that was left meanwhile.
+        // Barriers make these two transactions: in one, under repeatable read by default, the second would see what was before the wait for
+        // the lock, and write to a database that was left meanwhile.
         var batch = new NpgsqlBatch(connection) { EnableErrorBarriers = true, Timeout = 0 };
         await using var batchGuard = batch.ConfigureAwait(false);
         batch.BatchCommands.Add(new NpgsqlBatchCommand(_lock));
@@ -136,8 +140,8 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
     }
 
     /// <summary>
-    /// Behind a pooler in transaction mode a session's lock stays with whatever server connection took it. A pooler shows in that it answers a login with
-    /// a process id of its own; its mode, in that two clients get to see the same session.
+    /// Behind a pooler in transaction mode a session's lock stays with whatever server connection took it. A pooler shows in that it
+    /// answers a login with a process id of its own; its mode, in that two clients get to see the same session.
     /// </summary>
     private async Task VetAsync(CancellationToken cancellationToken)
     {
@@ -190,7 +194,9 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
 
     private PgClusterException NotPrepared(Exception? cause) => new(
         Reason.InvalidConfiguration,
-        $"The {Name} database does not say whether it is in charge: it has no row in {SwitchoverObjects.Schema}.state. Prepare the switchover first.", cause);
+        $"The {Name} database does not say whether it is in charge: it has no row in {SwitchoverObjects.Schema}.state. "
+            + $"Prepare the switchover first.",
+        cause);
 }
 
 /// <summary>What the gate logs; events 4020 to 4029.</summary>

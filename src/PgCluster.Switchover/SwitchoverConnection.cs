@@ -6,8 +6,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// A connection to whichever database is in charge. While it is open, that database stays in charge; closing it lets a switchover go on. Commands, batches
-/// and transactions are Npgsql's own. Session-level advisory locks of the application are released with it.
+/// A connection to whichever database is in charge. While it is open, that database stays in charge; closing it lets a switchover go on.
+/// Commands, batches and transactions are Npgsql's own. Session-level advisory locks of the application are released with it.
 /// </summary>
 public sealed class SwitchoverConnection : DbConnection
 {
@@ -76,7 +76,8 @@ public sealed class SwitchoverConnection : DbConnection
     public override void Close() => CloseAsync().GetAwaiter().GetResult();
 
     /// <inheritdoc />
-    public override void ChangeDatabase(string databaseName) => throw new NotSupportedException("The data source decides where its connections lead.");
+    public override void ChangeDatabase(string databaseName) =>
+        throw new NotSupportedException("The data source decides where its connections lead.");
 
     /// <inheritdoc />
     public override void EnlistTransaction(System.Transactions.Transaction? transaction) =>
@@ -104,7 +105,8 @@ public sealed class SwitchoverConnection : DbConnection
     protected override DbTransaction BeginDbTransaction(IsolationLevel isolationLevel) => Npgsql.BeginTransaction(isolationLevel);
 
     /// <inheritdoc />
-    protected override async ValueTask<DbTransaction> BeginDbTransactionAsync(IsolationLevel isolationLevel, CancellationToken cancellationToken) =>
+    protected override async ValueTask<DbTransaction> BeginDbTransactionAsync(
+        IsolationLevel isolationLevel, CancellationToken cancellationToken) =>
         await Npgsql.BeginTransactionAsync(isolationLevel, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc />

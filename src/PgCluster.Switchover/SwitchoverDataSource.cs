@@ -5,12 +5,13 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Connections to whichever of two databases is in charge. Each holds a shared advisory lock while it is open, so that a switchover can wait until nobody
-/// writes, and each is opened only after its database said that it is in charge: no write is lost on the way. While the world is stopped, opening waits.
+/// Connections to whichever of two databases is in charge. Each holds a shared advisory lock while it is open, so that a switchover can
+/// wait until nobody writes, and each is opened only after its database said that it is in charge: no write is lost on the way. While the
+/// world is stopped, opening waits.
 /// </summary>
 /// <remarks>
-/// Whoever holds one connection and opens a second while a switchover stops the world waits for it, and it for the first: the switchover then gives up
-/// after its lock timeout and changes nothing.
+/// Whoever holds one connection and opens a second while a switchover stops the world waits for it, and it for the first: the switchover
+/// then gives up after its lock timeout and changes nothing.
 /// </remarks>
 public sealed class SwitchoverDataSource : DbDataSource
 {
@@ -25,7 +26,8 @@ public sealed class SwitchoverDataSource : DbDataSource
 
     /// <summary>Makes a data source; nothing is connected yet.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: limits that do not go together, or multiplexing; <see cref="Reason.InvalidArgument"/>: product or version.
+    /// <see cref="Reason.InvalidConfiguration"/>: limits that do not go together, or multiplexing; <see cref="Reason.InvalidArgument"/>:
+    /// product or version.
     /// </exception>
     public SwitchoverDataSource(SwitchoverDataSourceOptions options)
     {
@@ -51,17 +53,21 @@ public sealed class SwitchoverDataSource : DbDataSource
 
     /// <summary>Opens a connection to the database in charge; waits while the world is stopped.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StepTimeout"/>: nothing within <see cref="SwitchoverLimits.GateTimeout"/>; <see cref="Reason.StaleDatabase"/>: no database is in
-    /// charge, or the only one is not; <see cref="Reason.InvalidConfiguration"/>: a pooler in transaction mode, or a database that was not prepared.
+    /// <see cref="Reason.StepTimeout"/>: nothing within <see cref="SwitchoverLimits.GateTimeout"/>; <see cref="Reason.StaleDatabase"/>: no
+    /// database is in charge, or the only one is not; <see cref="Reason.InvalidConfiguration"/>: a pooler in transaction mode, or a
+    /// database that was not prepared.
     /// </exception>
     /// <exception cref="NpgsqlException">The database in charge cannot be reached.</exception>
     public new async ValueTask<SwitchoverConnection> OpenConnectionAsync(CancellationToken cancellationToken = default) =>
         (SwitchoverConnection)await base.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
 
     /// <summary>
-    /// Starts this application's participant, which pauses it when a switchover asks for that. Dispose it before this data source. It cannot lead.
+    /// Starts this application's participant, which pauses it when a switchover asks for that. Dispose it before this data source. It
+    /// cannot lead.
     /// </summary>
-    /// <param name="application">What is paused: a <see cref="PauseGroup"/> or <see cref="PauseLifecycle"/> over the parts that use the database.</param>
+    /// <param name="application">
+    /// What is paused: a <see cref="PauseGroup"/> or <see cref="PauseLifecycle"/> over the parts that use the database.
+    /// </param>
     /// <param name="cancellationToken">Ends the start.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidConfiguration"/>: no next database, one that was not prepared, or a pooler in transaction mode.
@@ -129,7 +135,8 @@ public sealed class SwitchoverDataSource : DbDataSource
         }
 
         throw new PgClusterException(
-            Reason.StaleDatabase, "Neither database is in charge: both have use_next_db set. Reset the one that is not to be used any more.");
+            Reason.StaleDatabase,
+            "Neither database is in charge: both have use_next_db set. Reset the one that is not to be used any more.");
     }
 
     /// <inheritdoc />
@@ -171,14 +178,16 @@ public sealed class SwitchoverDataSource : DbDataSource
         await using var connectionGuard = connection.ConfigureAwait(false);
         var row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
         return row?.DbId ?? throw new PgClusterException(
-            Reason.InvalidConfiguration, $"The {name} database has no row in {SwitchoverObjects.Schema}.state. Prepare the switchover first.");
+            Reason.InvalidConfiguration,
+            $"The {name} database has no row in {SwitchoverObjects.Schema}.state. Prepare the switchover first.");
     }
 
     private NpgsqlDataSource Build(NpgsqlDataSourceBuilder builder, char type)
     {
         if (builder.ConnectionStringBuilder.Multiplexing)
         {
-            throw new PgClusterException(Reason.InvalidConfiguration, "Multiplexing shares connections between callers, so that none could hold its database.");
+            throw new PgClusterException(
+                Reason.InvalidConfiguration, "Multiplexing shares connections between callers, so that none could hold its database.");
         }
 
         builder.ConnectionStringBuilder.ApplicationName =

@@ -8,14 +8,19 @@ namespace PgCluster.Switchover;
 public sealed record SwitchoverDataSourceOptions
 {
     /// <summary>
-    /// The database in charge now, with whatever the application configures of Npgsql. application_name is set by the data source; Enlist is turned off.
+    /// The database in charge now, with whatever the application configures of Npgsql. application_name is set by the data source; Enlist
+    /// is turned off.
     /// </summary>
     public required NpgsqlDataSourceBuilder Current { get; init; }
 
-    /// <summary>The database to move to; null for an application that is to stay: it is refused once the current one is not in charge.</summary>
+    /// <summary>
+    /// The database to move to; null for an application that is to stay: it is refused once the current one is not in charge.
+    /// </summary>
     public NpgsqlDataSourceBuilder? Next { get; init; }
 
-    /// <summary>The application's version, shown by the server with every connection: visible ASCII characters without blanks, cut to 24.</summary>
+    /// <summary>
+    /// The application's version, shown by the server with every connection: visible ASCII characters without blanks, cut to 24.
+    /// </summary>
     public required string Version { get; init; }
 
     /// <summary>The first word of application_name; participants of one switchover use the same.</summary>
@@ -37,7 +42,9 @@ public sealed record SwitchoverDataSourceOptions
     /// <param name="current">A connection string of Npgsql, or a libpq URI.</param>
     /// <param name="next">Likewise; null for none.</param>
     /// <param name="version">The application's version.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: an address that cannot be read; it is not repeated.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: an address that cannot be read; it is not repeated.
+    /// </exception>
     public static SwitchoverDataSourceOptions For(string current, string? next, string version) => new()
     {
         Current = Builder(current, nameof(current)),
@@ -48,7 +55,8 @@ public sealed record SwitchoverDataSourceOptions
     private static NpgsqlDataSourceBuilder Builder(LibpqUri uri)
     {
         var settings = uri.ToConnectionString();
-        if (settings.Password is not null || Environment.GetEnvironmentVariable("PGPASSWORD") is { Length: > 0 } || uri.FindPassword() is null)
+        if (settings.Password is not null || Environment.GetEnvironmentVariable("PGPASSWORD") is { Length: > 0 }
+            || uri.FindPassword() is null)
         {
             return new NpgsqlDataSourceBuilder(settings.ConnectionString);
         }
@@ -73,7 +81,8 @@ public sealed record SwitchoverDataSourceOptions
         catch (ArgumentException)
         {
             // The cause would show the text, which may hold a password.
-            throw new PgClusterException(Reason.InvalidArgument, $"The {name} database's address is neither a connection string of Npgsql nor a libpq URI.");
+            throw new PgClusterException(
+                Reason.InvalidArgument, $"The {name} database's address is neither a connection string of Npgsql nor a libpq URI.");
         }
     }
 }

@@ -6,7 +6,8 @@ namespace PgCluster.Switchover;
 
 /// <summary>The JSON of what stands in the databases: names in snake case, enums by name, unknown properties ignored.</summary>
 [JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, UseStringEnumConverter = true, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+    PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, UseStringEnumConverter = true,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(SwitchoverNodeData))]
 [JsonSerializable(typeof(SwitchoverProgress))]
 [JsonSerializable(typeof(SwitchoverDefinition))]

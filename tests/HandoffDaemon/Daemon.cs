@@ -52,7 +52,9 @@ sealed class Daemon(DaemonOptions options, StepLogger logger) : IAsyncDisposable
                 Protocol = options.Protocol is { } highest ? new ProtocolVersions(0, highest) : ProtocolVersions.Supported,
             },
             cancelled);
-        Lines.Say($"started {handoff.Predecessor?.Id ?? "nobody"} {handoff.Predecessor?.ApplicationVersion ?? "-"} {handoff.Predecessor?.ProtocolVersion.ToString(CultureInfo.InvariantCulture) ?? "-"}");
+        Lines.Say(
+            $"started {handoff.Predecessor?.Id ?? "nobody"} {handoff.Predecessor?.ApplicationVersion ?? "-"} "
+                + $"{handoff.Predecessor?.ProtocolVersion.ToString(CultureInfo.InvariantCulture) ?? "-"}");
         foreach (var (id, endPoint) in options.Echo)
         {
             var listener = handoff.Descriptors.Listen(id, endPoint);
@@ -167,7 +169,8 @@ sealed class Daemon(DaemonOptions options, StepLogger logger) : IAsyncDisposable
     {
         for (var i = 0; i < count; i++)
         {
-            var listener = handoff.Descriptors.Listen(string.Create(CultureInfo.InvariantCulture, $"many-{i:000}"), new System.Net.IPEndPoint(System.Net.IPAddress.Loopback, 0));
+            var listener = handoff.Descriptors.Listen(
+                string.Create(CultureInfo.InvariantCulture, $"many-{i:000}"), new System.Net.IPEndPoint(System.Net.IPAddress.Loopback, 0));
             Lines.Say($"listening many-{i:000} {listener.LocalEndPoint}");
             if (i < 10)
             {
@@ -178,7 +181,10 @@ sealed class Daemon(DaemonOptions options, StepLogger logger) : IAsyncDisposable
         Lines.Say("listened");
     }
 
-    /// <summary>Adds and removes at random until a successor has taken over. Says what there is when the first of these is refused, and when it ends.</summary>
+    /// <summary>
+    /// Adds and removes at random until a successor has taken over. Says what there is when the first of these is refused, and when it
+    /// ends.
+    /// </summary>
     static async Task MutateAsync(ProcessHandoff handoff, int seed)
     {
         var random = new Random(seed);

@@ -17,9 +17,11 @@ sealed class StepLogger(string? hold) : ILogger, IDisposable
 
     public bool IsEnabled(LogLevel logLevel) => true;
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
-        Lines.Say($"step {eventId.Name} {formatter(state, exception)}{(exception is null ? "" : " " + exception.Message)}".ReplaceLineEndings(" "));
+        Lines.Say($"step {eventId.Name} {formatter(state, exception)}{(exception is null ? "" : " " + exception.Message)}"
+            .ReplaceLineEndings(" "));
         if (eventId.Name == hold && Interlocked.Exchange(ref _held, 1) == 0)
         {
             Lines.Say($"held {hold}");

@@ -13,7 +13,9 @@ using PgCluster.Agent.Hosting;
 
 namespace PgCluster.Tests.HandoffDaemon;
 
-/// <summary>Kestrel on a listener of the handoff: /who answers with the daemon's id, /echo with that and each line of the request as it comes.</summary>
+/// <summary>
+/// Kestrel on a listener of the handoff: /who answers with the daemon's id, /echo with that and each line of the request as it comes.
+/// </summary>
 sealed class WebServer : IAsyncDisposable
 {
     readonly WebApplication _app;
@@ -55,8 +57,8 @@ sealed class WebServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops accepting, lets clients that have connected ask what they came for, and then stops as Kestrel does: requests that run may go on until the
-    /// deadline.
+    /// Stops accepting, lets clients that have connected ask what they came for, and then stops as Kestrel does: requests that run may go
+    /// on until the deadline.
     /// </summary>
     public async Task DrainAsync(CancellationToken deadline)
     {

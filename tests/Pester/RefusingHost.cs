@@ -36,7 +36,8 @@ public sealed class RefusingHost : PSHost
         public override PSHostRawUserInterface RawUI => null;
         public override Dictionary<string, PSObject> Prompt(string caption, string message, Collection<FieldDescription> fields) => null;
         public override PSCredential PromptForCredential(string caption, string message, string user, string target) => null;
-        public override PSCredential PromptForCredential(string caption, string message, string user, string target, PSCredentialTypes types, PSCredentialUIOptions options) => null;
+        public override PSCredential PromptForCredential(
+            string caption, string message, string user, string target, PSCredentialTypes types, PSCredentialUIOptions options) => null;
         public override string ReadLine() => null;
         public override SecureString ReadLineAsSecureString() => null;
         public override void Write(string value) { }

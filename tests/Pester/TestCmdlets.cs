@@ -161,7 +161,8 @@ public sealed class TestAsyncBaseCommand : AsyncPgCmdlet
                     Target = "pg02",
                     Report = new OperationReport
                     {
-                        Id = "op1", Kind = "failover", Cluster = "c", Outcome = OperationOutcome.RolledBack, StartedAt = DateTimeOffset.UnixEpoch, Steps = [],
+                        Id = "op1", Kind = "failover", Cluster = "c", Outcome = OperationOutcome.RolledBack,
+                        StartedAt = DateTimeOffset.UnixEpoch, Steps = [],
                     },
                 };
 
@@ -302,5 +303,6 @@ public sealed class TestAsyncBaseCommand : AsyncPgCmdlet
         }
     }
 
-    private static ErrorRecord Error(string id) => new(new InvalidOperationException($"error {id}"), id, ErrorCategory.InvalidOperation, id);
+    private static ErrorRecord Error(string id) =>
+        new(new InvalidOperationException($"error {id}"), id, ErrorCategory.InvalidOperation, id);
 }

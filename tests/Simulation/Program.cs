@@ -15,7 +15,8 @@ internal static class Program
 
     private static int Main(string[] args)
     {
-        long[] numbers = [.. args.Skip(1).Select(a => long.TryParse(a, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : -1)];
+        long[] numbers =
+            [.. args.Skip(1).Select(a => long.TryParse(a, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : -1)];
         switch (args.FirstOrDefault(), numbers)
         {
             case ("run", [>= 0 and var first, > 0 and var count]):
@@ -52,7 +53,8 @@ internal static class Program
         var cpu = Process.GetCurrentProcess().TotalProcessorTime;
         Console.WriteLine(
             $"{seed - first} seeds, {failures} failed, {needOperator} left to an operator; {commits} commits; "
-            + $"{simulated.TotalHours:0.0} simulated hours in {clock.Elapsed.TotalSeconds:0.0} s ({cpu.TotalSeconds:0.0} s of processor time)");
+            + $"{simulated.TotalHours:0.0} simulated hours in {clock.Elapsed.TotalSeconds:0.0} s ({cpu.TotalSeconds:0.0} s of "
+            + $"processor time)");
         return failures == 0 ? 0 : 1;
     }
 

@@ -37,7 +37,9 @@ internal sealed class Scenario
     /// <summary>The names of the faults that have occurred.</summary>
     public List<string> Occurred { get; } = [];
 
-    /// <summary>True when the run has ended in a state that the product reports as needing an operator, after a loss of stored state.</summary>
+    /// <summary>
+    /// True when the run has ended in a state that the product reports as needing an operator, after a loss of stored state.
+    /// </summary>
     public bool NeedsOperator { get; private set; }
 
     public int Commits => _cluster.Ledger.Commits;
@@ -187,7 +189,8 @@ internal sealed class Scenario
     }
 
     private bool HasAskedForOperator() => _cluster.Config.Failover.Mode == FailoverMode.Manual
-        || _cluster.Etcd.List(StoreKeys.History).Any(e => e.Value.Contains(nameof(OperationOutcome.NeedsOperator), StringComparison.Ordinal));
+        || _cluster.Etcd.List(StoreKeys.History)
+            .Any(e => e.Value.Contains(nameof(OperationOutcome.NeedsOperator), StringComparison.Ordinal));
 
     /// <summary>In failover.mode manual, the DBA replaces a last leader that has no primary's data directory to start from.</summary>
     private async Task FailOverByHandAsync()

@@ -81,7 +81,8 @@ internal static class HostFaults
 
                 if (host.Time.GetElapsedTime(began) > Budget)
                 {
-                    throw new PgClusterException(Reason.PlaygroundFailed, $"{running.Count} processes of {host.Name} do not stop.") { Target = host.Name };
+                    throw new PgClusterException(
+                        Reason.PlaygroundFailed, $"{running.Count} processes of {host.Name} do not stop.") { Target = host.Name };
                 }
 
                 await Task.Delay(TimeSpan.FromMilliseconds(1), host.Time, cancellationToken);
@@ -184,5 +185,6 @@ internal static class HostFaults
             : ["neighbour", "replace", peer.Address, "lladdr", station, "nud", "permanent", "dev", "eth0"]),
         CancellationToken.None);
 
-    private static bool IsStopped(ProcessIdentity process) => ProcessStat.Read(process.Pid) is not { State: not ('T' or 't') } || !process.IsRunning;
+    private static bool IsStopped(ProcessIdentity process) =>
+        ProcessStat.Read(process.Pid) is not { State: not ('T' or 't') } || !process.IsRunning;
 }

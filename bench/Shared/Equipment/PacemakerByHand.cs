@@ -14,7 +14,9 @@ internal static class PacemakerByHand
 
     extension(PacemakerHosts hosts)
     {
-        /// <summary>Waits until Pacemaker has one primary, a standby that commits wait for and no server that does not stream; returns who is what.</summary>
+        /// <summary>
+        /// Waits until Pacemaker has one primary, a standby that commits wait for and no server that does not stream; returns who is what.
+        /// </summary>
         /// <exception cref="PgClusterException"><see cref="Reason.StepTimeout"/> with what is amiss.</exception>
         internal async Task<PacemakerRoles> WaitUntilSoundAsync(TimeSpan budget, CancellationToken cancellationToken)
         {
@@ -30,7 +32,9 @@ internal static class PacemakerByHand
                 if (hosts.Network.Time.GetElapsedTime(began) > budget)
                 {
                     throw new PgClusterException(
-                        Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"Pacemaker's cluster is not sound after {budget.TotalSeconds:0} s: {amiss}")) { Target = hosts.State.Name };
+                        Reason.StepTimeout, string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"Pacemaker's cluster is not sound after {budget.TotalSeconds:0} s: {amiss}")) { Target = hosts.State.Name };
                 }
 
                 await Task.Delay(PacemakerHosts.Look, hosts.Network.Time, cancellationToken);
@@ -52,18 +56,23 @@ internal static class PacemakerByHand
 
         /// <summary>What crm_mon shows a person.</summary>
         internal static Task<string> ShowAsync(NamespaceHost host, CancellationToken cancellationToken) =>
-            PacemakerHosts.RunAsync(host, PacemakerPrograms.CrmMon, ["--one-shot", "--show-node-attributes", "--failcounts"], cancellationToken);
+            PacemakerHosts.RunAsync(
+                host, PacemakerPrograms.CrmMon, ["--one-shot", "--show-node-attributes", "--failcounts"], cancellationToken);
 
         /// <summary>Asks Pacemaker to make a node the primary; the constraint that does it stays.</summary>
         internal Task MoveAsync(string node, CancellationToken cancellationToken) =>
-            PacemakerHosts.RunAsync(hosts.Host(node), PacemakerPrograms.CrmResource, ["--move", "--resource", PacemakerFiles.Clone, "--promoted", "--node", node], cancellationToken);
+            PacemakerHosts.RunAsync(
+                hosts.Host(node), PacemakerPrograms.CrmResource,
+                ["--move", "--resource", PacemakerFiles.Clone, "--promoted", "--node", node], cancellationToken);
 
         /// <summary>Takes the constraints of moves away.</summary>
         internal static Task ClearMovesAsync(NamespaceHost host, CancellationToken cancellationToken) =>
-            PacemakerHosts.RunAsync(host, PacemakerPrograms.CrmResource, ["--clear", "--resource", PacemakerFiles.Clone], cancellationToken);
+            PacemakerHosts.RunAsync(
+                host, PacemakerPrograms.CrmResource, ["--clear", "--resource", PacemakerFiles.Clone], cancellationToken);
 
         /// <summary>
-        /// Has Pacemaker forget failures and look again, when it has settled: a cleanup ends what is being done there, a monitor too, and that would count as the next failure.
+        /// Has Pacemaker forget failures and look again, when it has settled: a cleanup ends what is being done there, a monitor too, and
+        /// that would count as the next failure.
         /// </summary>
         /// <param name="host">Where it is asked.</param>
         /// <param name="node">The node whose failures are forgotten; null for all.</param>
@@ -73,16 +82,22 @@ internal static class PacemakerByHand
             {
                 if (hosts.Network.Time.GetElapsedTime(began) > ToSettle)
                 {
-                    throw new PgClusterException(Reason.StepTimeout, $"Pacemaker does not come to rest: {await PacemakerHosts.ShowAsync(host, cancellationToken)}");
+                    throw new PgClusterException(
+                        Reason.StepTimeout, $"Pacemaker does not come to rest: {await PacemakerHosts.ShowAsync(host, cancellationToken)}");
                 }
 
                 await Task.Delay(PacemakerHosts.Look, hosts.Network.Time, cancellationToken);
             }
 
-            await PacemakerHosts.RunAsync(host, PacemakerPrograms.CrmResource, ["--cleanup", "--resource", PacemakerFiles.Resource, .. node is null ? (string[])[] : ["--node", node]], cancellationToken);
+            await PacemakerHosts.RunAsync(
+                host, PacemakerPrograms.CrmResource,
+                ["--cleanup", "--resource", PacemakerFiles.Resource, .. node is null ? (string[])[] : ["--node", node]], cancellationToken);
         }
 
-        /// <summary>Lets a server that was the primary start again, by hand: its lock file goes, and Pacemaker forgets its failures. Its node has to be a member.</summary>
+        /// <summary>
+        /// Lets a server that was the primary start again, by hand: its lock file goes, and Pacemaker forgets its failures. Its node has to
+        /// be a member.
+        /// </summary>
         internal async Task LetBackAsync(string node, CancellationToken cancellationToken)
         {
             await PacemakerHosts.RunAsync(hosts.Host(node), "rm", ["-f", hosts.Paths.LockFile], cancellationToken);
@@ -90,13 +105,19 @@ internal static class PacemakerByHand
         }
 
         /// <summary>Asks a server, on its own host.</summary>
-        internal async Task<string> QueryAsync(string node, string sql, CancellationToken cancellationToken) => (await hosts.Host(node).RunAsync(
-            new ProgramCommand(Path.Combine(hosts.Programs.PostgresBin, "psql"), ["-XAtq", "-h", hosts.Paths.Cluster.Sockets, "-p", PacemakerHosts.ServerPort.ToString(CultureInfo.InvariantCulture), "-U", "postgres", "-c", sql])
-            {
-                Account = hosts.Account,
-                WorkingDirectory = "/",
-            },
-            cancellationToken)).Trim();
+        internal async Task<string> QueryAsync(string node, string sql, CancellationToken cancellationToken) =>
+            (await hosts.Host(node).RunAsync(
+                new ProgramCommand(
+                    Path.Combine(hosts.Programs.PostgresBin, "psql"),
+                    [
+                        "-XAtq", "-h", hosts.Paths.Cluster.Sockets, "-p", PacemakerHosts.ServerPort.ToString(CultureInfo.InvariantCulture),
+                        "-U", "postgres", "-c", sql
+                    ])
+                {
+                    Account = hosts.Account,
+                    WorkingDirectory = "/",
+                },
+                cancellationToken)).Trim();
 
         /// <summary>The postmaster of a node; null while there is none.</summary>
         internal ProcessIdentity? Postmaster(string node) => HostProcesses.PostmasterOf(hosts.Host(node).Processes);
@@ -114,7 +135,8 @@ internal static class PacemakerByHand
         }
 
         /// <summary>Starts Pacemaker on a node where it was stopped; it is no member again yet.</summary>
-        internal Task StartPacemakerAsync(string node, CancellationToken cancellationToken) => hosts.Unit(PacemakerHosts.PacemakerUnit(node)).StartAsync(cancellationToken);
+        internal Task StartPacemakerAsync(string node, CancellationToken cancellationToken) =>
+            hosts.Unit(PacemakerHosts.PacemakerUnit(node)).StartAsync(cancellationToken);
 
         /// <summary>Takes a node out of the membership: Pacemaker is stopped on it, then Corosync. Its host stays up.</summary>
         internal async Task LeaveAsync(string node, CancellationToken cancellationToken)
@@ -161,7 +183,8 @@ internal static class PacemakerByHand
 
                 if (hosts.Network.Time.GetElapsedTime(began) > budget)
                 {
-                    throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"{node} is not a member after {budget.TotalSeconds:0} s: {seen}")) { Target = node };
+                    throw new PgClusterException(Reason.StepTimeout, string.Create(
+                        CultureInfo.InvariantCulture, $"{node} is not a member after {budget.TotalSeconds:0} s: {seen}")) { Target = node };
                 }
 
                 await Task.Delay(PacemakerHosts.Look, hosts.Network.Time, cancellationToken);

@@ -37,6 +37,7 @@ internal static class EtcdLeader
         }
 
         async Task<HttpResponseMessage> PostAsync(NamespaceHost member, string method, JsonObject request) =>
-            (await http.PostAsJsonAsync(new Uri($"http://{member.Address}:2379/v3/maintenance/{method}"), request, cancellationToken)).EnsureSuccessStatusCode();
+            (await http.PostAsJsonAsync(new Uri($"http://{member.Address}:2379/v3/maintenance/{method}"), request, cancellationToken))
+                .EnsureSuccessStatusCode();
     }
 }

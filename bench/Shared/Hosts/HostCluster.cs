@@ -13,10 +13,11 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Bench.Hosts;
 
 /// <summary>
-/// Our cluster: agent, PgBouncer and proxy beside each PostgreSQL, PgBouncer and proxy on the application's host. The settings are those of a
-/// playground; between hosts agents speak mutual TLS.
+/// Our cluster: agent, PgBouncer and proxy beside each PostgreSQL, PgBouncer and proxy on the application's host. The settings are those of
+/// a playground; between hosts agents speak mutual TLS.
 /// </summary>
-internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, HostedClusterOptions options) : HostedCluster(network, layout, options)
+internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, HostedClusterOptions options)
+    : HostedCluster(network, layout, options)
 {
     // As their systemd units have it.
     private const int Niceness = -10;
@@ -36,9 +37,11 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
     public HostUnit Agent(string node) => Unit("agent-" + node);
 
     /// <summary>libpq URI of the pooler on a node's own host.</summary>
-    public string PoolerUri(string node) => ClientUri.Replace($"@{Application.Address}:", $"@{Host(node).Address}:", StringComparison.Ordinal);
+    public string PoolerUri(string node) =>
+        ClientUri.Replace($"@{Application.Address}:", $"@{Host(node).Address}:", StringComparison.Ordinal);
 
-    public override Task<(SoundRoles? Roles, string Amiss)> LookAsync(CancellationToken cancellationToken) => SoundCheck.LookAsync(this, cancellationToken);
+    public override Task<(SoundRoles? Roles, string Amiss)> LookAsync(CancellationToken cancellationToken) =>
+        SoundCheck.LookAsync(this, cancellationToken);
 
     /// <summary>An action of the command line, as a process of its own on the network of the hosts.</summary>
     public ProgramCommand CommandLine(params string[] arguments)
@@ -47,7 +50,8 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
 
         // A process that has only just begun, beside many others, may need seconds for its first call.
         environment.TryAdd("PGCLUSTER_FAILOVER_HEALTH_CHECK_TIMEOUT", "8s");
-        return new ProgramCommand(_agent.Program, [.. _agent.First, "--config-file", ConfigFile, .. arguments]) { Environment = environment };
+        return new ProgramCommand(
+            _agent.Program, [.. _agent.First, "--config-file", ConfigFile, .. arguments]) { Environment = environment };
     }
 
     public override async ValueTask DisposeAsync()
@@ -106,7 +110,8 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
             await template.CopyAsync(source, data, cancellationToken);
             Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(_state, Paths, server) + Archive?.Settings);
             await File.AppendAllTextAsync(
-                Path.Combine(data, "pg_hba.conf"), $"host all all {HostNetwork.Network} trust\nhost replication all {HostNetwork.Network} trust\n", cancellationToken);
+                Path.Combine(data, "pg_hba.conf"),
+                $"host all all {HostNetwork.Network} trust\nhost replication all {HostNetwork.Network} trust\n", cancellationToken);
             if (server != _state.Servers[0])
             {
                 await using var standby = new LocalPostgresServer(
@@ -121,7 +126,8 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
                         ReplicationUser = PlaygroundFiles.ReplicationUser,
                     },
                     TimeProvider.System, NullLogger<LocalPostgresServer>.Instance);
-                await standby.PrepareStandbyAsync(new UpstreamAddress(_state.Servers[0].Name, _state.Servers[0].Host, _state.Servers[0].Port), cancellationToken);
+                await standby.PrepareStandbyAsync(
+                    new UpstreamAddress(_state.Servers[0].Name, _state.Servers[0].Host, _state.Servers[0].Port), cancellationToken);
             }
         }
     }
@@ -165,10 +171,14 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
             Add("pgbouncer-" + pooler.Name, host, Programs.PgBouncer, [Paths.PoolerConfig(pooler.Name)], environment);
             if (pooler.Node.Length > 0)
             {
-                Add("agent-" + pooler.Node, host, _agent.Program, [.. _agent.First, "supervise", "--config-file", ConfigFile, "--node", pooler.Node], environment, Niceness);
+                Add(
+                    "agent-" + pooler.Node, host, _agent.Program,
+                    [.. _agent.First, "supervise", "--config-file", ConfigFile, "--node", pooler.Node], environment, Niceness);
             }
 
-            Add("proxy-" + pooler.Name, host, _agent.Program, [.. _agent.First, "proxy", "--config-file", ConfigFile, "--pooler", pooler.Name], environment, Niceness);
+            Add(
+                "proxy-" + pooler.Name, host, _agent.Program,
+                [.. _agent.First, "proxy", "--config-file", ConfigFile, "--pooler", pooler.Name], environment, Niceness);
         }
     }
 

@@ -8,8 +8,8 @@ using PgCluster.Playground.Hosts;
 namespace PgCluster.Bench.Hosts;
 
 /// <summary>
-/// A cluster on hosts of its own: three with PostgreSQL, one for the application with its route to the primary, and three members of etcd on the first
-/// three or on hosts of their own.
+/// A cluster on hosts of its own: three with PostgreSQL, one for the application with its route to the primary, and three members of etcd
+/// on the first three or on hosts of their own.
 /// </summary>
 internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, HostedClusterOptions options) : IAsyncDisposable
 {
@@ -35,7 +35,8 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
 
     /// <summary>libpq URI of the application's route.</summary>
     public string ClientUri => string.Create(
-        CultureInfo.InvariantCulture, $"postgresql://{PlaygroundFiles.AppUser}@{Application.Address}:{RoutePort}/{PlaygroundFiles.AppDatabase}?sslmode=disable");
+        CultureInfo.InvariantCulture,
+        $"postgresql://{PlaygroundFiles.AppUser}@{Application.Address}:{RoutePort}/{PlaygroundFiles.AppDatabase}?sslmode=disable");
 
     /// <summary>Where on the application's host its connections go.</summary>
     protected abstract int RoutePort { get; }
@@ -112,7 +113,10 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
     {
         await using var source = DirectSource.Open(Application.Address, PlaygroundFiles.AppUser, TimeSpan.FromSeconds(2), RoutePort);
         await using var connection = await source.OpenConnectionAsync(cancellationToken);
-        foreach (var sql in new[] { "create table if not exists fault_probe (at timestamptz not null)", "insert into fault_probe values (clock_timestamp())" })
+        foreach (var sql in new[]
+        {
+            "create table if not exists fault_probe (at timestamptz not null)", "insert into fault_probe values (clock_timestamp())"
+        })
         {
             await using var command = new NpgsqlCommand(sql, connection);
             await command.ExecuteNonQueryAsync(cancellationToken);
@@ -148,7 +152,8 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
     /// <summary>Copies every log, and what else is to be kept with them, into a new directory below this one; returns it.</summary>
     public string CopyLogs(string below, string name, params string[] more)
     {
-        var directory = Path.Combine(below, string.Create(CultureInfo.InvariantCulture, $"{TimeProvider.System.GetUtcNow():yyyyMMdd-HHmmss}-{name}"));
+        var directory = Path.Combine(
+            below, string.Create(CultureInfo.InvariantCulture, $"{TimeProvider.System.GetUtcNow():yyyyMMdd-HHmmss}-{name}"));
         Directory.CreateDirectory(directory);
         foreach (var file in Directory.EnumerateFiles(LogDirectory).Concat(more))
         {
@@ -177,8 +182,12 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
     protected abstract Task PrepareAsync(CancellationToken cancellationToken);
 
     /// <summary>A program that runs as PostgreSQL's account on a host, whenever that has power.</summary>
-    protected void Add(string name, NamespaceHost host, string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, int niceness = 0) =>
-        _units.Add(new HostUnit(name, host, new ProgramCommand(program, arguments) { Account = Account, Environment = environment, Niceness = niceness }, options.RestartDelay, Log(name)));
+    protected void Add(
+        string name, NamespaceHost host, string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment,
+        int niceness = 0) =>
+        _units.Add(new HostUnit(
+            name, host, new ProgramCommand(program, arguments) { Account = Account, Environment = environment, Niceness = niceness },
+            options.RestartDelay, Log(name)));
 
     protected string Log(string name) => Path.Combine(LogDirectory, name + ".log");
 
@@ -190,7 +199,8 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
         foreach (var name in names)
         {
             hosts.Add(await network.AddAsync(
-                new HostOptions(name) { DiskMegabytes = options.DiskMegabytes, DiskOwner = Account, PrivateDirectories = [Paths.Sockets] }, cancellationToken));
+                new HostOptions(name) { DiskMegabytes = options.DiskMegabytes, DiskOwner = Account, PrivateDirectories = [Paths.Sockets] },
+                cancellationToken));
         }
 
         return hosts;
@@ -200,7 +210,9 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
     {
         foreach (var (member, host) in Etcd.Zip(EtcdHosts))
         {
-            Add(member.Name, host, Programs.Etcd, EtcdArguments.Of(Etcd, member, Path.Combine(host.Disk, "etcd"), network.Name), PlaygroundRun.CleanEnvironment(host.Disk));
+            Add(
+                member.Name, host, Programs.Etcd, EtcdArguments.Of(Etcd, member, Path.Combine(host.Disk, "etcd"), network.Name),
+                PlaygroundRun.CleanEnvironment(host.Disk));
         }
     }
 }

@@ -7,8 +7,8 @@ using PgCluster.Playground.Hosts;
 namespace PgCluster.Bench.Hosts;
 
 /// <summary>
-/// A bench in two processes: the first makes the network of the hosts and takes it away in the end, the second is the same program on that network,
-/// from where it reaches every host.
+/// A bench in two processes: the first makes the network of the hosts and takes it away in the end, the second is the same program on that
+/// network, from where it reaches every host.
 /// </summary>
 internal static class HubProcess
 {
@@ -16,7 +16,9 @@ internal static class HubProcess
     private const string Parent = "PGC_BENCH_PARENT";
     private const string Directory = "PGC_BENCH_DIRECTORY";
 
-    /// <summary>To be called first: the second process is back in the directory the first was started in, so that both read paths alike.</summary>
+    /// <summary>
+    /// To be called first: the second process is back in the directory the first was started in, so that both read paths alike.
+    /// </summary>
     public static void Enter()
     {
         if (Environment.GetEnvironmentVariable(Directory) is { } directory)
@@ -27,7 +29,9 @@ internal static class HubProcess
 
     /// <summary>Runs a bench; returns its exit code, or 2 when hosts cannot be made here, which has been said then.</summary>
     /// <param name="arguments">The program's.</param>
-    /// <param name="benchAsync">The bench, run on the network. Its token is cancelled by Ctrl+C, SIGTERM, and when the first process is gone.</param>
+    /// <param name="benchAsync">
+    /// The bench, run on the network. Its token is cancelled by Ctrl+C, SIGTERM, and when the first process is gone.
+    /// </param>
     public static async Task<int> RunAsync(string[] arguments, Func<HostNetwork, CancellationToken, Task<int>> benchAsync)
     {
         if (Environment.GetEnvironmentVariable(Root) is { } root)

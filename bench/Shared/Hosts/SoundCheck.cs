@@ -5,8 +5,9 @@ using PgCluster.Playground;
 namespace PgCluster.Bench.Hosts;
 
 /// <summary>
-/// Whether a cluster is as it should be: one primary, every other node streams from it on its timeline, one of them synchronously, all poolers lead
-/// to it and none is paused, nobody holds the lock, and etcd names it. What agents say is checked against the primary itself, and the application can commit.
+/// Whether a cluster is as it should be: one primary, every other node streams from it on its timeline, one of them synchronously, all
+/// poolers lead to it and none is paused, nobody holds the lock, and etcd names it. What agents say is checked against the primary itself,
+/// and the application can commit.
 /// </summary>
 internal static class SoundCheck
 {
@@ -22,13 +23,16 @@ internal static class SoundCheck
             var summary = await cluster.Client.GetClusterAsync(budget.Token);
             var nodes = await cluster.Client.GetNodesAsync(budget.Token);
             var poolers = await cluster.Client.GetPoolersAsync(budget.Token);
-            var all = string.Join("; ", nodes.Select(n => $"{n.Name} {n.Role} {n.State} {n.SyncState} timeline {n.Timeline} from {n.Upstream ?? "-"}"));
+            var all = string.Join(
+                "; ", nodes.Select(n => $"{n.Name} {n.Role} {n.State} {n.SyncState} timeline {n.Timeline} from {n.Upstream ?? "-"}"));
             if (nodes.Where(n => n is { Role: NodeRole.Primary, State: NodeState.Running }).ToList() is not [var primary])
             {
                 return (null, $"not one primary: {all}");
             }
 
-            var standbys = nodes.Where(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary.Name && n.Timeline == primary.Timeline).ToList();
+            var standbys = nodes.Where(n =>
+                n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary.Name && n.Timeline == primary.Timeline)
+                .ToList();
             var address = $"{primary.Host}:{primary.Port}";
             if (standbys.Count != nodes.Count - 1)
             {
@@ -42,7 +46,8 @@ internal static class SoundCheck
 
             if (poolers.FirstOrDefault(p => p.State != PoolerState.Active || p.PointsTo != address) is { } wrong)
             {
-                return (null, $"pooler {wrong.Name} is {wrong.State} and leads to {wrong.PointsTo ?? "nobody"}, not to {address} {wrong.Evidence}");
+                return (null,
+                    $"pooler {wrong.Name} is {wrong.State} and leads to {wrong.PointsTo ?? "nobody"}, not to {address} {wrong.Evidence}");
             }
 
             if (summary.LockHolder is { } holder)
@@ -50,7 +55,8 @@ internal static class SoundCheck
                 return (null, $"the lock is held by {holder}");
             }
 
-            if (summary.PrimaryAddress is null || !PrimaryAddress.TryParse(summary.PrimaryAddress, out var named) || $"{named.Host}:{named.Port}" != address)
+            if (summary.PrimaryAddress is null || !PrimaryAddress.TryParse(summary.PrimaryAddress, out var named)
+                || $"{named.Host}:{named.Port}" != address)
             {
                 return (null, $"etcd names {summary.PrimaryAddress ?? "nobody"}, not {address}");
             }
@@ -79,7 +85,8 @@ internal static class SoundCheck
     public static async Task<long> CountStreamingAsync(string address, CancellationToken cancellationToken)
     {
         await using var source = DirectSource.Open(address, "postgres", TimeSpan.FromSeconds(2));
-        await using var command = source.CreateCommand("select count(*) from pg_stat_replication where state = 'streaming' and application_name like 'pg0%'");
+        await using var command = source.CreateCommand(
+            "select count(*) from pg_stat_replication where state = 'streaming' and application_name like 'pg0%'");
         return (long)(await command.ExecuteScalarAsync(cancellationToken))!;
     }
 }

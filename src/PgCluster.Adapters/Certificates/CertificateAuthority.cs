@@ -31,14 +31,16 @@ internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 a
     }
 
     /// <summary>A certificate for this machine and for more addresses, and its key, as PEM.</summary>
-    internal (string Certificate, string Key) Issue(string name, IReadOnlyList<IPAddress> hosts) => Issue(name, ["localhost", "127.0.0.1", .. hosts.Select(host => host.ToString())], Lifetime);
+    internal (string Certificate, string Key) Issue(string name, IReadOnlyList<IPAddress> hosts) =>
+        Issue(name, ["localhost", "127.0.0.1", .. hosts.Select(host => host.ToString())], Lifetime);
 
     /// <summary>A certificate and its key, as PEM. Without hosts it is a client's only. It ends with the authority at the latest.</summary>
     internal (string Certificate, string Key) Issue(string name, IReadOnlyList<string> hosts, TimeSpan lifetime)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = Request(name, key, isAuthority: false);
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(hosts.Count > 0 ? [new Oid(ForServers), new Oid(ForClients)] : [new Oid(ForClients)], false));
+        request.CertificateExtensions.Add(
+            new X509EnhancedKeyUsageExtension(hosts.Count > 0 ? [new Oid(ForServers), new Oid(ForClients)] : [new Oid(ForClients)], false));
         if (authority.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() is { } identifier)
         {
             request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(identifier));
@@ -51,10 +53,13 @@ internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 a
 
         using var rsa = authority.GetRSAPrivateKey();
         using var curve = authority.GetECDsaPrivateKey();
-        var signer = rsa is null ? X509SignatureGenerator.CreateForECDsa(curve!) : X509SignatureGenerator.CreateForRSA(rsa, RSASignaturePadding.Pkcs1);
+        var signer = rsa is null
+            ? X509SignatureGenerator.CreateForECDsa(curve!)
+            : X509SignatureGenerator.CreateForRSA(rsa, RSASignaturePadding.Pkcs1);
         var now = time.GetUtcNow();
         using var certificate = request.Create(
-            authority.SubjectName, signer, now.AddHours(-1), now + lifetime < authority.NotAfter ? now + lifetime : authority.NotAfter, RandomNumberGenerator.GetBytes(16));
+            authority.SubjectName, signer, now.AddHours(-1), now + lifetime < authority.NotAfter ? now + lifetime : authority.NotAfter,
+            RandomNumberGenerator.GetBytes(16));
         return (certificate.ExportCertificatePem() + "\n", key.ExportPkcs8PrivateKeyPem() + "\n");
     }
 
@@ -72,7 +77,8 @@ internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 a
         subject.AddCommonName(name);
         var request = new CertificateRequest(subject.Build(), key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(isAuthority, false, 0, true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature | (isAuthority ? X509KeyUsageFlags.KeyCertSign : 0), true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature | (isAuthority ? X509KeyUsageFlags.KeyCertSign : 0), true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
         return request;
     }

@@ -9,7 +9,10 @@ namespace PgCluster.Adapters.Certificates;
 internal static class CertificateFiles
 {
     public static IEnumerable<CertificateExpiry> Read(ClusterConfig config) =>
-        [.. Read("tls", config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile), .. Read("etcd", config.Etcd.CaFile, config.Etcd.CertFile, config.Etcd.KeyFile)];
+        [
+            .. Read("tls", config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile),
+            .. Read("etcd", config.Etcd.CaFile, config.Etcd.CertFile, config.Etcd.KeyFile)
+        ];
 
     private static IEnumerable<CertificateExpiry> Read(string section, string caFile, string certFile, string keyFile)
     {
@@ -27,7 +30,8 @@ internal static class CertificateFiles
         if (caFile.Length > 0)
         {
             // While a CA is replaced the file has two: the one that signed counts.
-            yield return Read(section + ".ca_file", caFile, all => all.OrderBy(c => c.Subject == issuer).ThenBy(c => c.NotAfter).Last().NotAfter);
+            yield return Read(
+                section + ".ca_file", caFile, all => all.OrderBy(c => c.Subject == issuer).ThenBy(c => c.NotAfter).Last().NotAfter);
         }
     }
 

@@ -3,7 +3,10 @@ using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Adapters.Certificates;
 
-/// <summary>What is made of certificate files, and made anew when a connection finds them changed. Only the first time are files that cannot be used an error.</summary>
+/// <summary>
+/// What is made of certificate files, and made anew when a connection finds them changed. Only the first time are files that cannot be used
+/// an error.
+/// </summary>
 internal sealed class Renewable<T>(GrpcTlsOptions files, Func<GrpcTlsOptions, T> load)
 {
     private readonly Lock _gate = new();
@@ -35,7 +38,8 @@ internal sealed class Renewable<T>(GrpcTlsOptions files, Func<GrpcTlsOptions, T>
     {
         try
         {
-            return string.Concat(new[] { files.CaFile, files.CertFile, files.KeyFile }.OfType<string>().Select(file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))));
+            return string.Concat(new[] { files.CaFile, files.CertFile, files.KeyFile }.OfType<string>()
+                .Select(file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

@@ -1,6 +1,8 @@
 namespace PgCluster.Adapters.Etcd;
 
-/// <summary>Pauses between tries: from 10 ms, doubling up to a limit, each shortened by chance so that many clients do not come back at once.</summary>
+/// <summary>
+/// Pauses between tries: from 10 ms, doubling up to a limit, each shortened by chance so that many clients do not come back at once.
+/// </summary>
 internal sealed class Backoff(TimeSpan longest, Func<double>? chance = null)
 {
     private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(10);

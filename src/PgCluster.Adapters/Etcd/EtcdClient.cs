@@ -38,17 +38,21 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         Interlocked.CompareExchange(ref _current, (index + 1) % _endpoints.Length, index);
     }
 
-    /// <summary>Starts the clock of one call. What is kept back finds out, when it fails, whether the quorum is gone or the store.</summary>
+    /// <summary>
+    /// Starts the clock of one call. What is kept back finds out, when it fails, whether the quorum is gone or the store.
+    /// </summary>
     public RequestBudget StartBudget(CancellationToken cancellationToken) =>
         new(Options.Timeout - Options.TryTimeout, Options.TryTimeout, _endpoints.Length, Time, cancellationToken);
 
     /// <summary>Reads keys.</summary>
     /// <exception cref="PgClusterException">As <see cref="CallAsync"/>.</exception>
-    public Task<RangeResponse> ReadAsync(RangeRequest request, RequestBudget budget) => CallAsync((member, call) => member.Keys.RangeAsync(request, call), budget);
+    public Task<RangeResponse> ReadAsync(RangeRequest request, RequestBudget budget) =>
+        CallAsync((member, call) => member.Keys.RangeAsync(request, call), budget);
 
     /// <summary>Does a transaction that may be done twice.</summary>
     /// <exception cref="PgClusterException">As <see cref="CallAsync"/>.</exception>
-    public Task<TxnResponse> CommitAsync(TxnRequest request, RequestBudget budget) => CallAsync((member, call) => member.Keys.TxnAsync(request, call), budget);
+    public Task<TxnResponse> CommitAsync(TxnRequest request, RequestBudget budget) =>
+        CallAsync((member, call) => member.Keys.TxnAsync(request, call), budget);
 
     /// <summary>Calls until somebody answers. Only for calls that may be done twice.</summary>
     /// <exception cref="PgClusterException">Nobody answered in time, or the answer was no.</exception>
@@ -64,7 +68,9 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         }
     }
 
-    /// <summary>Calls one member once. Null when it did not answer: what was asked for may be done or not, and another try is in order.</summary>
+    /// <summary>
+    /// Calls one member once. Null when it did not answer: what was asked for may be done or not, and another try is in order.
+    /// </summary>
     /// <exception cref="PgClusterException">The time is over, or the answer was no.</exception>
     public async Task<T?> TryAsync<T>(Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, RequestBudget budget)
         where T : class
@@ -104,7 +110,8 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         {
             return await endpoint.GetStatusAsync(_token, timeout, cancellationToken);
         }
-        catch (RpcException e) when (e.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.InvalidArgument)
+        catch (RpcException e)
+            when (e.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.InvalidArgument)
         {
             return null;
         }
@@ -133,7 +140,8 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
             try
             {
                 // Calls are refused at once by a member without a leader, and that is the last that was heard.
-                var leader = (await GetStatusAsync(endpoint, Options.TryTimeout, budget.Caller))?.Leader ?? (budget.LastFailure?.Status.Detail == EtcdErrors.NoLeader ? 0UL : 1);
+                var leader = (await GetStatusAsync(endpoint, Options.TryTimeout, budget.Caller))?.Leader
+                    ?? (budget.LastFailure?.Status.Detail == EtcdErrors.NoLeader ? 0UL : 1);
                 return (leader, $"{endpoint.Name} {(leader == 0 ? "knows no leader" : "answers and knows a leader")}");
             }
             catch (RpcException e)
@@ -178,7 +186,8 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         return headers;
     }
 
-    private async Task<T?> TryAsync<T>(Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, string? token, bool authenticates, RequestBudget budget)
+    private async Task<T?> TryAsync<T>(
+        Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, string? token, bool authenticates, RequestBudget budget)
         where T : class
     {
         budget.Caller.ThrowIfCancellationRequested();
@@ -193,7 +202,8 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         var endpoint = Current;
         try
         {
-            var answer = await GrpcConnection.WithinAsync(timeout, Time, options => call(endpoint, options), HeadersFor(token), budget.Caller);
+            var answer = await GrpcConnection.WithinAsync(
+                timeout, Time, options => call(endpoint, options), HeadersFor(token), budget.Caller);
             endpoint.Heard();
             return answer;
         }
@@ -251,7 +261,9 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         {
             try
             {
-                if (await TryAsync((member, call) => member.Users.AuthenticateAsync(request, call), token: null, authenticates: true, budget) is { } response)
+                if (await TryAsync(
+                    (member, call) => member.Users.AuthenticateAsync(request, call), token: null, authenticates: true,
+                    budget) is { } response)
                 {
                     return response.Token;
                 }

@@ -6,12 +6,15 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>
-/// One member of etcd, by the clients that dotnet-etcd generates. Its own client is not used: that one takes a write whose answer was lost for one that was not done, gives up leases which etcd still
-/// holds, and hears nothing more of a watch that a compaction ended.
+/// One member of etcd, by the clients that dotnet-etcd generates. Its own client is not used: that one takes a write whose answer was lost
+/// for one that was not done, gives up leases which etcd still holds, and hears nothing more of a watch that a compaction ended.
 /// </summary>
 internal sealed class EtcdEndpoint : IDisposable
 {
-    /// <summary>A page of a list in bytes, however long its values are: more than what etcd accepts for each, times a page's keys, is not to be expected.</summary>
+    /// <summary>
+    /// A page of a list in bytes, however long its values are: more than what etcd accepts for each, times a page's keys, is not to be
+    /// expected.
+    /// </summary>
     private const int LargestAnswer = 64 * 1024 * 1024;
 
     private readonly GrpcChannel _channel;
@@ -46,14 +49,19 @@ internal sealed class EtcdEndpoint : IDisposable
 
     public Auth.AuthClient Users { get; }
 
-    /// <summary>What the member says of itself; needs no quorum. Where users log in, newer versions tell it to them only, and some to root only.</summary>
+    /// <summary>
+    /// What the member says of itself; needs no quorum. Where users log in, newer versions tell it to them only, and some to root only.
+    /// </summary>
     /// <exception cref="RpcException">It does not answer.</exception>
-    public Task<StatusResponse> GetStatusAsync(string? token, TimeSpan timeout, CancellationToken cancellationToken) => GrpcConnection.WithinAsync(
-        timeout, _time, call => _maintenance.StatusAsync(new StatusRequest(), call), string.IsNullOrEmpty(token) ? null : new Metadata { { "token", token } }, cancellationToken);
+    public Task<StatusResponse> GetStatusAsync(string? token, TimeSpan timeout, CancellationToken cancellationToken) =>
+        GrpcConnection.WithinAsync(
+            timeout, _time, call => _maintenance.StatusAsync(new StatusRequest(), call),
+            string.IsNullOrEmpty(token) ? null : new Metadata { { "token", token } }, cancellationToken);
 
     /// <summary>
-    /// Fails when the member no longer answers. A host that lost its power never closes its connections, and HTTP/2's own pings may not be sent often
-    /// enough (etcd refuses them): a watch would follow a dead member for half a minute. Many watches share one question and one timer.
+    /// Fails when the member no longer answers. A host that lost its power never closes its connections, and HTTP/2's own pings may not be
+    /// sent often enough (etcd refuses them): a watch would follow a dead member for half a minute. Many watches share one question and one
+    /// timer.
     /// </summary>
     public async Task UntilSilentAsync(CancellationToken cancellationToken)
     {

@@ -26,7 +26,8 @@ internal static class EtcdErrors
     /// <summary>What a member says that is cut off from the majority.</summary>
     public const string NoLeader = "etcdserver: no leader";
 
-    // The same goes for these three. Reads and renewals of leases go on in a store that is full; the two others may be what one member says and not the next.
+    // The same goes for these three. Reads and renewals of leases go on in a store that is full; the two others may be what one member says
+    // and not the next.
     private const string NoSpace = "etcdserver: mvcc: database space exceeded";
     private const string Learner = "etcdserver: rpc not supported for learner";
     private const string NotCapable = "etcdserver: not capable";

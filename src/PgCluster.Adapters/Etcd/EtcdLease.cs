@@ -45,7 +45,8 @@ internal sealed class EtcdLease : IStoreLease
     public string Name => Id.ToString("x", System.Globalization.CultureInfo.InvariantCulture);
 
     /// <summary>Takes a lease.</summary>
-    public static async Task<EtcdLease> GrantAsync(EtcdClient client, TimeSpan timeToLive, Action<EtcdLease> ended, CancellationToken cancellationToken)
+    public static async Task<EtcdLease> GrantAsync(
+        EtcdClient client, TimeSpan timeToLive, Action<EtcdLease> ended, CancellationToken cancellationToken)
     {
         // The id is ours, so that a second try of a grant whose answer got lost meets the first one instead of leaving it behind.
         var id = Random.Shared.NextInt64(1, long.MaxValue);
@@ -92,7 +93,8 @@ internal sealed class EtcdLease : IStoreLease
             try
             {
                 await _client.CallAsync(
-                    (member, call) => member.Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = Id }, call), _client.StartBudget(CancellationToken.None));
+                    (member, call) => member.Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = Id }, call),
+                    _client.StartBudget(CancellationToken.None));
             }
             catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.NotFound })
             {
@@ -182,7 +184,10 @@ internal sealed class EtcdLease : IStoreLease
                 catch (Exception e) when (!running.IsCancellationRequested)
                 {
                     EtcdLog.RenewalFailed(_client.Log, Name, endpoint.Name, e.Describe());
-                    if (e is RpcException { StatusCode: StatusCode.Unauthenticated or StatusCode.InvalidArgument or StatusCode.PermissionDenied })
+                    if (e is RpcException
+                    {
+                        StatusCode: StatusCode.Unauthenticated or StatusCode.InvalidArgument or StatusCode.PermissionDenied
+                    })
                     {
                         _client.ForgetToken(token);
                     }
@@ -222,7 +227,8 @@ internal sealed class EtcdLease : IStoreLease
     /// <summary>One stream to one member; given up with the first answer that does not come.</summary>
     private sealed class KeepAliveStream(EtcdEndpoint endpoint, string? token, Metadata headers, TimeLimit limit) : IDisposable
     {
-        private readonly AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> _call = endpoint.Leases.LeaseKeepAlive(headers, cancellationToken: limit.Token);
+        private readonly AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> _call = endpoint.Leases.LeaseKeepAlive(
+            headers, cancellationToken: limit.Token);
 
         public EtcdEndpoint Endpoint => endpoint;
 

@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>
-/// The lock as etcd's own concurrency package lays it out: a key for each who wants it, named after its lease; the one that was created first
-/// holds it; each waits for the one just before it, so that a release wakes one and not all.
+/// The lock as etcd's own concurrency package lays it out: a key for each who wants it, named after its lease; the one that was created
+/// first holds it; each waits for the one just before it, so that a release wakes one and not all.
 /// </summary>
 internal sealed class EtcdLock : IStoreLock
 {
@@ -125,7 +125,8 @@ internal sealed class EtcdLock : IStoreLock
         });
         request.Success.Add(new RequestOp
         {
-            RequestPut = new PutRequest { Key = wireKey, Value = ByteString.CopyFromUtf8(holder.ToJson(client.Time.GetUtcNow())), Lease = lease.Id },
+            RequestPut =
+                new PutRequest { Key = wireKey, Value = ByteString.CopyFromUtf8(holder.ToJson(client.Time.GetUtcNow())), Lease = lease.Id },
         });
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = wireKey } });
         var response = await client.CommitAsync(request, client.StartBudget(cancellationToken));
@@ -186,7 +187,8 @@ internal sealed class EtcdLock : IStoreLock
         var holder = owner.Holder.Name.Length == 0 ? $"another tool (key {owner.Key})" : $"{owner.Holder.Name} for {owner.Holder.Purpose}";
         return new PgClusterException(
             Reason.LockHeld,
-            string.Create(CultureInfo.InvariantCulture, $"The lock {prefix} is held by {holder}; waited {waited.TotalSeconds:0.###} s for it."))
+            string.Create(
+                CultureInfo.InvariantCulture, $"The lock {prefix} is held by {holder}; waited {waited.TotalSeconds:0.###} s for it."))
         {
             Target = owner.Holder.Name,
         };

@@ -27,7 +27,8 @@ internal static partial class EtcdLog
         EventName = "etcd.lease.revoke_failed")]
     public static partial void RevokeFailed(ILogger logger, string lease, string detail);
 
-    [LoggerMessage(2120, LogLevel.Debug, "etcd watch of {Key} begins at revision {Revision} at {Endpoint}", EventName = "etcd.watch.started")]
+    [LoggerMessage(
+        2120, LogLevel.Debug, "etcd watch of {Key} begins at revision {Revision} at {Endpoint}", EventName = "etcd.watch.started")]
     public static partial void WatchStarted(ILogger logger, string key, long revision, string endpoint);
 
     [LoggerMessage(2121, LogLevel.Debug, "etcd watch of {Key} at {Endpoint} broke, resumes at revision {Revision}: {Detail}",

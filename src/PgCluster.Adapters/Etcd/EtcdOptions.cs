@@ -44,7 +44,9 @@ internal sealed record EtcdOptions : GrpcConnectionOptions
             throw Invalid($"The etcd endpoint '{NameOf(plain)}' is plain http, but a certificate authority is configured for etcd.");
         }
 
-        return string.IsNullOrEmpty(User) == string.IsNullOrEmpty(Password) ? this : throw Invalid("The etcd user and password go together: one of them is missing.");
+        return string.IsNullOrEmpty(User) == string.IsNullOrEmpty(Password)
+            ? this
+            : throw Invalid("The etcd user and password go together: one of them is missing.");
     }
 
     /// <summary>An endpoint as errors and reports show it: without a path, and without user information that somebody put there.</summary>

@@ -9,8 +9,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>
-/// The cluster's store in etcd 3.4 or later. Every read is linearizable, every write is guarded (<see cref="GuardedWriter"/>). Several members may be named:
-/// a call that one does not answer soon goes to the next.
+/// The cluster's store in etcd 3.4 or later. Every read is linearizable, every write is guarded (<see cref="GuardedWriter"/>). Several
+/// members may be named: a call that one does not answer soon goes to the next.
 /// </summary>
 internal sealed class EtcdStore : IClusterStore
 {
@@ -29,7 +29,9 @@ internal sealed class EtcdStore : IClusterStore
     /// <param name="options">Where etcd is and how to speak to it.</param>
     /// <param name="time">The clock that leases, deadlines and pauses go by.</param>
     /// <param name="logger">Told about failed tries, broken watches and lost leases.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: an option or a certificate file cannot be used.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidConfiguration"/>: an option or a certificate file cannot be used.
+    /// </exception>
     public EtcdStore(EtcdOptions options, TimeProvider time, ILogger logger)
     {
         Client = new EtcdClient(options.Validate(), time, logger);
@@ -57,7 +59,8 @@ internal sealed class EtcdStore : IClusterStore
         while (true)
         {
             // Every page as of the first one's revision: a key that is written meanwhile is neither missed nor seen twice.
-            var response = await ReadAsync(new RangeRequest { Key = next, RangeEnd = end, Limit = Page, Revision = revision }, cancellationToken);
+            var response = await ReadAsync(
+                new RangeRequest { Key = next, RangeEnd = end, Limit = Page, Revision = revision }, cancellationToken);
             entries.AddRange(response.Kvs.Select(ToEntry));
             revision = revision == 0 ? response.Header.Revision : revision;
             if (!response.More)
@@ -72,7 +75,8 @@ internal sealed class EtcdStore : IClusterStore
     public async Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken)
     {
         var (first, end) = Client.Keys.ToRange(prefix);
-        var response = await ReadAsync(new RangeRequest { Key = first, RangeEnd = end, Limit = MostSurplus, KeysOnly = true }, cancellationToken);
+        var response = await ReadAsync(
+            new RangeRequest { Key = first, RangeEnd = end, Limit = MostSurplus, KeysOnly = true }, cancellationToken);
         return [.. response.Kvs.Take((int)Math.Clamp(response.Count - keep, 0, MostSurplus)).Select(kv => Client.Keys.FromWire(kv.Key))];
     }
 
@@ -98,15 +102,16 @@ internal sealed class EtcdStore : IClusterStore
 
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.StoreUnavailable"/> also when the answer was lost and the keys do not tell whether the transaction was done: see
-    /// <see cref="GuardedWriter"/>. <see cref="Reason.LockLost"/>: a lease has ended. <see cref="Reason.InvalidArgument"/>: no operation, or two on
-    /// one key. Otherwise as the port says.
+    /// <see cref="GuardedWriter"/>. <see cref="Reason.LockLost"/>: a lease has ended. <see cref="Reason.InvalidArgument"/>: no operation,
+    /// or two on one key. Otherwise as the port says.
     /// </exception>
     public async Task<StoreCommit> CommitAsync(
         IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
     {
         if (operations.Count == 0 || operations.DistinctBy(operation => operation.Key).Count() != operations.Count)
         {
-            throw new PgClusterException(Reason.InvalidArgument, "A transaction of the store needs at least one operation, and at most one for a key.");
+            throw new PgClusterException(
+                Reason.InvalidArgument, "A transaction of the store needs at least one operation, and at most one for a key.");
         }
 
         var write = await WriteAsync(operations, conditions, keys => keys.Satisfies(conditions), cancellationToken);
@@ -119,7 +124,8 @@ internal sealed class EtcdStore : IClusterStore
     public async Task<IStoreWatch> WatchAsync(string key, bool isPrefix, long fromRevision, CancellationToken cancellationToken)
     {
         ObjectDisposedException.ThrowIf(_disposed != 0, this);
-        var watch = await EtcdWatch.OpenAsync(Client, key, isPrefix, fromRevision, ended => _open.TryRemove(ended, out _), cancellationToken);
+        var watch = await EtcdWatch.OpenAsync(
+            Client, key, isPrefix, fromRevision, ended => _open.TryRemove(ended, out _), cancellationToken);
         _open[watch] = 0;
         return watch;
     }
@@ -131,10 +137,15 @@ internal sealed class EtcdStore : IClusterStore
     public async Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) =>
         ToOwner(await ReadAsync(OldestOf(prefix), cancellationToken));
 
-    public async Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken)
+    public async Task<StoreSnapshot> GetSnapshotAsync(
+        IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken)
     {
         var (first, end) = Client.Keys.ToRange(prefix);
-        RangeRequest[] ranges = [OldestOf(lockPrefix), new() { Key = first, RangeEnd = end }, .. keys.Select(key => new RangeRequest { Key = Client.Keys.ToWire(key) })];
+        RangeRequest[] ranges =
+        [
+            OldestOf(lockPrefix), new() { Key = first, RangeEnd = end },
+            .. keys.Select(key => new RangeRequest { Key = Client.Keys.ToWire(key) })
+        ];
         var answers = await ReadTogetherAsync(ranges, cancellationToken);
         _writer.Saw(keys, answers.SelectMany(answer => answer.Kvs));
         return new StoreSnapshot([.. answers.Skip(1).SelectMany(answer => answer.Kvs).Select(ToEntry)], ToOwner(answers[0]));
@@ -199,18 +210,28 @@ internal sealed class EtcdStore : IClusterStore
         {
             // An etcd beyond its quota may refuse every transaction, even one that only reads. It still answers ranges.
             var revision = await ReadRevisionAsync(cancellationToken);
-            return await Task.WhenAll(ranges.Select(range => ReadAsync(new RangeRequest(range) { Revision = revision }, cancellationToken)));
+            return await Task.WhenAll(
+                ranges.Select(range => ReadAsync(new RangeRequest(range) { Revision = revision }, cancellationToken)));
         }
     }
 
     private RangeRequest OldestOf(string prefix)
     {
         var (first, end) = Client.Keys.ToRange(prefix);
-        return new() { Key = first, RangeEnd = end, Limit = 1, SortTarget = RangeRequest.Types.SortTarget.Create, SortOrder = RangeRequest.Types.SortOrder.Ascend };
+        return new()
+        {
+            Key = first,
+            RangeEnd = end,
+            Limit = 1,
+            SortTarget = RangeRequest.Types.SortTarget.Create,
+            SortOrder = RangeRequest.Types.SortOrder.Ascend
+        };
     }
 
     private StoreLockState? ToOwner(RangeResponse oldest) =>
-        oldest.Kvs is [var owner] ? new(Client.Keys.FromWire(owner.Key), owner.CreateRevision, LockHolder.FromJson(owner.Value.ToStringUtf8())) : null;
+        oldest.Kvs is [var owner]
+            ? new(Client.Keys.FromWire(owner.Key), owner.CreateRevision, LockHolder.FromJson(owner.Value.ToStringUtf8()))
+            : null;
 
     private StoreEntry ToEntry(KeyValue kv) =>
         new(Client.Keys.FromWire(kv.Key), kv.Value.ToStringUtf8(), kv.CreateRevision, kv.ModRevision, kv.Version);
@@ -259,7 +280,8 @@ internal sealed class EtcdStore : IClusterStore
             }
 
             var isLeader = status.Leader != 0 && status.Leader == status.Header.MemberId;
-            return new StoreEndpointHealth(endpoint.Name, status.Leader != 0, isLeader, status.Version, status.Leader == 0 ? "knows no leader" : "")
+            return new StoreEndpointHealth(
+                endpoint.Name, status.Leader != 0, isLeader, status.Version, status.Leader == 0 ? "knows no leader" : "")
             {
                 IsFull = status.Errors.Any(e => e.Contains("NOSPACE", StringComparison.Ordinal)),
                 IsLearner = status.IsLearner,

@@ -285,7 +285,9 @@ internal sealed class EtcdWatch : IStoreWatch
         return (StreamOutcome.ReaderTooSlow, "");
     }
 
-    /// <summary>A restored etcd accepts a watch at a revision that it has not reached, and stays silent until then. Tells the reader of that.</summary>
+    /// <summary>
+    /// A restored etcd accepts a watch at a revision that it has not reached, and stays silent until then. Tells the reader of that.
+    /// </summary>
     /// <param name="revision">The revision of the member that has accepted the watch.</param>
     private async Task<bool> HasGoneBackAsync(long revision)
     {

@@ -25,8 +25,8 @@ internal sealed record GuardedWrite(bool Written, long Revision, KeySnapshot? Af
 /// when its effect is there, and is repeated when it was overwritten: the last writer wins in any case. A conditional one may be the proof
 /// of who won something, so it fails and says that its outcome is not known.</item>
 /// </list>
-/// Reports and the keys of an agent's round are written all the time, and while clients wait. Their guards are what was last read or written, and no
-/// read comes first. A guard that is out of date fails like any other.
+/// Reports and the keys of an agent's round are written all the time, and while clients wait. Their guards are what was last read or
+/// written, and no read comes first. A guard that is out of date fails like any other.
 /// </remarks>
 internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLease)
 {
@@ -73,7 +73,8 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
                     case WriteVerdict.SameEffect or WriteVerdict.Unknown when conditions.Count > 0:
                         throw new PgClusterException(
                             Reason.StoreUnavailable,
-                            $"etcd did not answer a transaction on {string.Join(", ", keys)}, and whether it was done or another client's write "
+                            $"etcd did not answer a transaction on {string.Join(", ", keys)}, and whether it was done or another "
+                            + $"client's write "
                             + "was is not known.",
                             budget.LastFailure)
                         {
@@ -101,7 +102,9 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
             }
             else if (response.Succeeded)
             {
-                _known.Wrote(snapshot.After(operations, response.Header.Revision), isReport: conditions.Count == 0 && operations is [StoreOperation.Put { Lease: not null }]);
+                _known.Wrote(
+                    snapshot.After(operations, response.Header.Revision),
+                    isReport: conditions.Count == 0 && operations is [StoreOperation.Put { Lease: not null }]);
                 return new GuardedWrite(true, response.Header.Revision, null);
             }
             else
@@ -203,7 +206,8 @@ internal sealed record KeySnapshot(long Revision, IReadOnlyDictionary<string, Ke
         was => operations.FirstOrDefault(operation => operation.Key == was.Key) switch
         {
             null => was.Value,
-            StoreOperation.Put put => new(put.Value, was.Value.Exists ? was.Value.CreateRevision : revision, revision, was.Value.Version + 1, put.Lease?.Id ?? 0),
+            StoreOperation.Put put =>
+                new(put.Value, was.Value.Exists ? was.Value.CreateRevision : revision, revision, was.Value.Version + 1, put.Lease?.Id ?? 0),
             _ => default,
         }));
 

@@ -1,6 +1,8 @@
 namespace PgCluster.Adapters.Etcd;
 
-/// <summary>The reports that this process writes and the keys of its last round, as it last saw them. Any of them may be out of date.</summary>
+/// <summary>
+/// The reports that this process writes and the keys of its last round, as it last saw them. Any of them may be out of date.
+/// </summary>
 internal sealed class KnownKeys
 {
     private readonly Lock _sync = new();
@@ -18,7 +20,9 @@ internal sealed class KnownKeys
         }
     }
 
-    /// <summary>The guards for one write; null unless all are known. They are not known again before <see cref="Wrote"/> or <see cref="Saw"/>.</summary>
+    /// <summary>
+    /// The guards for one write; null unless all are known. They are not known again before <see cref="Wrote"/> or <see cref="Saw"/>.
+    /// </summary>
     public KeySnapshot? Take(IReadOnlyList<string> keys)
     {
         lock (_sync)

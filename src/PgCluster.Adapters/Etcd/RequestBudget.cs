@@ -38,7 +38,9 @@ internal sealed class RequestBudget(TimeSpan forTries, TimeSpan firstTry, int me
         return length < left ? length : left;
     }
 
-    /// <summary>Notes a failure and returns how long to wait before the next try: not at all while there are members that had no turn.</summary>
+    /// <summary>
+    /// Notes a failure and returns how long to wait before the next try: not at all while there are members that had no turn.
+    /// </summary>
     public TimeSpan Failed(RpcException failure)
     {
         LastFailure = failure;

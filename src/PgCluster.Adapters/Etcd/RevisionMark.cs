@@ -1,6 +1,8 @@
 namespace PgCluster.Adapters.Etcd;
 
-/// <summary>The highest revision that etcd has shown. A linearizable request that returns a lower one proves a restore or a loss of data.</summary>
+/// <summary>
+/// The highest revision that etcd has shown. A linearizable request that returns a lower one proves a restore or a loss of data.
+/// </summary>
 internal sealed class RevisionMark
 {
     private readonly Lock _sync = new();
@@ -17,7 +19,9 @@ internal sealed class RevisionMark
         {
             if (before.Generation == _now.Generation)
             {
-                _now = revision < before.Revision ? new(_now.Generation + 1, revision) : _now with { Revision = Math.Max(_now.Revision, revision) };
+                _now = revision < before.Revision
+                    ? new(_now.Generation + 1, revision)
+                    : _now with { Revision = Math.Max(_now.Revision, revision) };
             }
         }
     }

@@ -13,9 +13,9 @@ internal sealed class WatchCursor(EtcdKeyspace keys, long firstRevision)
     public long Next { get; private set; } = firstRevision;
 
     /// <summary>
-    /// Where a stream has to start. A first one at the revision that is wanted: etcd delivers from there without a pause. A later one begins one
-    /// revision early (and drops what it knows), because a compaction takes away a deletion at its own revision but still lets a watch start there:
-    /// the deletion would be missing without a word. Begun one earlier, the watch is told of the compaction.
+    /// Where a stream has to start. A first one at the revision that is wanted: etcd delivers from there without a pause. A later one
+    /// begins one revision early (and drops what it knows), because a compaction takes away a deletion at its own revision but still lets a
+    /// watch start there: the deletion would be missing without a word. Begun one earlier, the watch is told of the compaction.
     /// </summary>
     public long StartRevision => _moved ? Math.Max(1, Next - 1) : Next;
 

@@ -8,8 +8,12 @@ namespace PgCluster.Adapters.Grpc;
 /// <summary>Reads the files of <see cref="GrpcTlsOptions"/> into what either end of a TLS connection needs.</summary>
 internal static class GrpcCertificates
 {
-    /// <summary>The options for connecting: the peer must chain to the CA and its certificate must name the host or address connected to.</summary>
-    /// <exception cref="PgClusterException">InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.</exception>
+    /// <summary>
+    /// The options for connecting: the peer must chain to the CA and its certificate must name the host or address connected to.
+    /// </summary>
+    /// <exception cref="PgClusterException">
+    /// InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.
+    /// </exception>
     public static SslClientAuthenticationOptions ForClient(GrpcTlsOptions tls)
     {
         return new SslClientAuthenticationOptions
@@ -22,7 +26,9 @@ internal static class GrpcCertificates
     }
 
     /// <summary>The options for accepting: a peer that shows no certificate of the CA does not get past the handshake.</summary>
-    /// <exception cref="PgClusterException">InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.</exception>
+    /// <exception cref="PgClusterException">
+    /// InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.
+    /// </exception>
     public static SslServerAuthenticationOptions ForServer(GrpcTlsOptions tls)
     {
         return new SslServerAuthenticationOptions
@@ -54,7 +60,9 @@ internal static class GrpcCertificates
             throw Unusable($"The CA file '{caFile}' cannot be read: {e.Message}", caFile, e);
         }
 
-        return policy.CustomTrustStore.Count > 0 ? policy : throw Unusable($"The CA file '{caFile}' holds no PEM certificate.", caFile, null);
+        return policy.CustomTrustStore.Count > 0
+            ? policy
+            : throw Unusable($"The CA file '{caFile}' holds no PEM certificate.", caFile, null);
     }
 
     private static SslStreamCertificateContext? LoadIdentity(GrpcTlsOptions tls)

@@ -33,7 +33,8 @@ internal static class GrpcConnection
         });
         var handler = new SocketsHttpHandler
         {
-            // Left to itself the channel connects in its own way: it waits up to two minutes before it tries a peer again that was away, and fails every call meanwhile.
+            // Left to itself the channel connects in its own way: it waits up to two minutes before it tries a peer again that was away,
+            // and fails every call meanwhile.
             ConnectCallback = (context, token) => ConnectAsync(context, ssl, token),
             UseProxy = false,
             UseCookies = false,
@@ -60,7 +61,8 @@ internal static class GrpcConnection
     /// <exception cref="RpcException">The call failed; <see cref="StatusCode.DeadlineExceeded"/> when its time was over.</exception>
     /// <exception cref="OperationCanceledException">The token fired.</exception>
     public static async Task<T> WithinAsync<T>(
-        TimeSpan limit, TimeProvider time, Func<CallOptions, AsyncUnaryCall<T>> call, Metadata? headers, CancellationToken cancellationToken)
+        TimeSpan limit, TimeProvider time, Func<CallOptions, AsyncUnaryCall<T>> call, Metadata? headers,
+        CancellationToken cancellationToken)
     {
         using var over = new TimeLimit(limit, time, cancellationToken);
         try
@@ -79,7 +81,8 @@ internal static class GrpcConnection
         }
     }
 
-    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, Renewable<SslClientAuthenticationOptions>? ssl, CancellationToken cancellationToken)
+    private static async ValueTask<Stream> ConnectAsync(
+        SocketsHttpConnectionContext context, Renewable<SslClientAuthenticationOptions>? ssl, CancellationToken cancellationToken)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         SslStream? secured = null;

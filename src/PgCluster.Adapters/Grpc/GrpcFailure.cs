@@ -6,8 +6,8 @@ namespace PgCluster.Adapters.Grpc;
 internal static class GrpcFailure
 {
     /// <summary>
-    /// True when no answer came because the connection broke or was never made. The channel has other names than Unavailable for some of these:
-    /// certificates that do not fit, a ping without an answer, a peer that is closing.
+    /// True when no answer came because the connection broke or was never made. The channel has other names than Unavailable for some of
+    /// these: certificates that do not fit, a ping without an answer, a peer that is closing.
     /// </summary>
     public static bool IsUnreachable(this RpcException failure) =>
         failure.StatusCode == StatusCode.Unavailable || failure.Status.DebugException is HttpRequestException or IOException;

@@ -15,7 +15,9 @@ internal static class GrpcReason
     /// <summary>The reason that a peer named in a call's trailers; null when it named none, or one of a newer version.</summary>
     internal static Reason? Find(RpcException failure) =>
         // A number parses as any enum; only a name that this version defines counts.
-        failure.Trailers.GetValue(TrailerName) is { } name && Enum.TryParse(name, out Reason reason) && reason.ToString() == name ? reason : null;
+        failure.Trailers.GetValue(TrailerName) is { } name && Enum.TryParse(name, out Reason reason) && reason.ToString() == name
+            ? reason
+            : null;
 
     /// <summary>The remedy that a peer sent; null when it sent none.</summary>
     internal static string? FindRemedy(RpcException failure) =>
@@ -39,7 +41,8 @@ internal static class GrpcReason
         Reason.InvalidConfiguration or Reason.InvalidArgument => StatusCode.InvalidArgument,
         Reason.AccessDenied => StatusCode.PermissionDenied,
         Reason.NodeNotFound or Reason.PoolerNotFound or Reason.PlaygroundNotFound => StatusCode.NotFound,
-        Reason.StoreUnavailable or Reason.NoQuorum or Reason.AgentUnreachable or Reason.PostgresUnavailable or Reason.PoolerUnreachable or Reason.PacemakerUnavailable
+        Reason.StoreUnavailable or Reason.NoQuorum or Reason.AgentUnreachable or Reason.PostgresUnavailable or Reason.PoolerUnreachable
+            or Reason.PacemakerUnavailable
             => StatusCode.Unavailable,
         Reason.PauseTimeout or Reason.StepTimeout or Reason.NodeNotReady => StatusCode.DeadlineExceeded,
         Reason.LockHeld or Reason.LockLost or Reason.PlanStale or Reason.RolledBack or Reason.SwitchoverCalledOff => StatusCode.Aborted,
@@ -47,7 +50,8 @@ internal static class GrpcReason
             or Reason.PreflightFailed or Reason.ForceRequired or Reason.DataLossNotAllowed or Reason.OldPrimaryStillRunning
             or Reason.NeedsOperator or Reason.MissingProgram or Reason.PlaygroundFailed or Reason.SwitchoverNotReady or Reason.StaleDatabase
             or Reason.SchemaChanged or Reason.DataRejected or Reason.HostUnreachable or Reason.HostSetupFailed
-            or Reason.VerificationFailed or Reason.NoSuitableNode or Reason.NotInitialized or Reason.ForeignServer or Reason.ForeignAgent or Reason.NodeNeeded
+            or Reason.VerificationFailed or Reason.NoSuitableNode or Reason.NotInitialized or Reason.ForeignServer or Reason.ForeignAgent
+            or Reason.NodeNeeded
             => StatusCode.FailedPrecondition,
         Reason.StoreFull => StatusCode.ResourceExhausted,
         Reason.NotPermitted => StatusCode.PermissionDenied,

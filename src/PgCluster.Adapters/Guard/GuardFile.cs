@@ -6,8 +6,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>
-/// What an agent and its guard tell each other: one page of memory that both have mapped, backed by a file. It is made once, in full, so that
-/// a disk without room keeps nobody from writing a deadline.
+/// What an agent and its guard tell each other: one page of memory that both have mapped, backed by a file. It is made once, in full, so
+/// that a disk without room keeps nobody from writing a deadline.
 /// </summary>
 internal sealed class GuardFile : IDisposable
 {
@@ -72,7 +72,8 @@ internal sealed class GuardFile : IDisposable
         {
             var bytes = Encoding.UTF8.GetBytes(value);
             _view.Write(WatchdogDeviceAt, (byte)0);
-            _view.WriteArray(WatchdogDeviceAt + 1, bytes, 0, bytes.Length <= LongestDevice ? bytes.Length : throw new PathTooLongException(value));
+            _view.WriteArray(
+                WatchdogDeviceAt + 1, bytes, 0, bytes.Length <= LongestDevice ? bytes.Length : throw new PathTooLongException(value));
             _view.Write(WatchdogDeviceAt, (byte)bytes.Length);
         }
     }
@@ -88,7 +89,9 @@ internal sealed class GuardFile : IDisposable
         }
     }
 
-    /// <summary>Path of the file of a data directory: in the runtime directory where there is one, else beside the data directory.</summary>
+    /// <summary>
+    /// Path of the file of a data directory: in the runtime directory where there is one, else beside the data directory.
+    /// </summary>
     internal static string PathOf(string dataDirectory, string runtimeDirectory = "")
     {
         var data = Path.TrimEndingDirectorySeparator(dataDirectory);
@@ -131,7 +134,12 @@ internal sealed class GuardFile : IDisposable
         }
 
         // Shared by two processes, so without the lock that .NET would put on it.
-        var options = new FileStreamOptions { Mode = File.Exists(path) ? FileMode.Open : FileMode.CreateNew, Access = FileAccess.ReadWrite, Share = FileShare.ReadWrite | FileShare.Delete };
+        var options = new FileStreamOptions
+        {
+            Mode = File.Exists(path) ? FileMode.Open : FileMode.CreateNew,
+            Access = FileAccess.ReadWrite,
+            Share = FileShare.ReadWrite | FileShare.Delete
+        };
         if (!OperatingSystem.IsWindows() && options.Mode == FileMode.CreateNew)
         {
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -149,7 +157,8 @@ internal sealed class GuardFile : IDisposable
             stream.Flush(flushToDisk: true);
         }
 
-        return new GuardFile(MemoryMappedFile.CreateFromFile(stream, null, Size, MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true));
+        return new GuardFile(MemoryMappedFile.CreateFromFile(
+            stream, null, Size, MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true));
     }
 
     public void Dispose()

@@ -5,8 +5,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>
-/// The guard: kills every process of a data directory once the deadline has passed that the agent keeps pushing back. It needs nothing of the agent, so a frozen or
-/// dead one stops it as little as a lost network does.
+/// The guard: kills every process of a data directory once the deadline has passed that the agent keeps pushing back. It needs nothing of
+/// the agent, so a frozen or dead one stops it as little as a lost network does.
 /// </summary>
 internal static class GuardLoop
 {
@@ -19,7 +19,9 @@ internal static class GuardLoop
     // The disk may hang, and the watchdog is not released before the deadline is cleared.
     private static readonly TimeSpan MarkBudget = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Runs until its data directory is gone, or another guard has taken its place. It keeps its thread: the process has no other work.</summary>
+    /// <summary>
+    /// Runs until its data directory is gone, or another guard has taken its place. It keeps its thread: the process has no other work.
+    /// </summary>
     /// <param name="log">Where it says what it did.</param>
     /// <param name="time">The clock of its log, and of the wait for what it has killed.</param>
     public static async Task RunAsync(string dataDirectory, TextWriter log, TimeProvider time)
@@ -83,7 +85,8 @@ internal static class GuardLoop
         {
             await log.WriteLineAsync(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {dataDirectory}: its agent has not renewed the leader's lease in time"));
+                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {dataDirectory}: its agent has not renewed the leader's "
+                    + $"lease in time"));
             await log.FlushAsync();
         }
     }

@@ -54,7 +54,8 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"the agent cannot write its guard's file {_path}: {e.Message}; set agent.handoff_directory to a directory of the agent's user",
+                $"the agent cannot write its guard's file {_path}: {e.Message}; set agent.handoff_directory to a directory of "
+                    + $"the agent's user",
                 e);
         }
 
@@ -94,14 +95,17 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
             if (_file.Watchdog == WatchdogState.Unusable || _time.GetElapsedTime(began) > StartBudget)
             {
                 throw new PgClusterException(
-                    Reason.NotSupportedHere, $"leader.watchdog is required, and {_file.WatchdogDevice} cannot be used, so this node must not lead; {_logFile} says why");
+                    Reason.NotSupportedHere,
+                    $"leader.watchdog is required, and {_file.WatchdogDevice} cannot be used, so this node must not lead; "
+                        + $"{_logFile} says why");
             }
 
             await Task.Delay(Poll, _time, cancellationToken);
         }
     }
 
-    public void Arm(TimeSpan fromNow) => _file.Deadline = BootClock.NowNanoseconds + Math.Max(1, (long)(fromNow.TotalSeconds * 1_000_000_000));
+    public void Arm(TimeSpan fromNow) =>
+        _file.Deadline = BootClock.NowNanoseconds + Math.Max(1, (long)(fromNow.TotalSeconds * 1_000_000_000));
 
     public void Disarm() => _file.Deadline = 0;
 
@@ -135,7 +139,8 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
                 if (process.HasExited || _time.GetElapsedTime(began) > StartBudget)
                 {
                     throw new PgClusterException(
-                        Reason.MissingProgram, string.Create(CultureInfo.InvariantCulture, $"the guard of {_dataDirectory} did not start; {_logFile} says why"));
+                        Reason.MissingProgram,
+                        string.Create(CultureInfo.InvariantCulture, $"the guard of {_dataDirectory} did not start; {_logFile} says why"));
                 }
 
                 await Task.Delay(Poll, _time, cancellationToken);
@@ -162,7 +167,8 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
 
         if (_file.WatchdogLimit > TimeSpan.Zero)
         {
-            (beside.WatchdogMargin, beside.WatchdogLimit, beside.WatchdogDevice) = (_file.WatchdogMargin, _file.WatchdogLimit, _file.WatchdogDevice);
+            (beside.WatchdogMargin, beside.WatchdogLimit, beside.WatchdogDevice) =
+                (_file.WatchdogMargin, _file.WatchdogLimit, _file.WatchdogDevice);
         }
 
         (_file, _path) = (beside, GuardFile.PathOf(_dataDirectory));

@@ -83,7 +83,8 @@ internal sealed class WatchdogFeed(IWatchdogDevice device, TextWriter log) : IDi
         {
             Release();
             throw new IOException(string.Create(
-                CultureInfo.InvariantCulture, $"the shortest timeout of {path} is {_timeout.TotalSeconds} s, more than two thirds of leader.ttl"));
+                CultureInfo.InvariantCulture,
+                $"the shortest timeout of {path} is {_timeout.TotalSeconds} s, more than two thirds of leader.ttl"));
         }
 
         file.Watchdog = WatchdogState.Usable;

@@ -2,7 +2,9 @@ using System.Text;
 
 namespace PgCluster.Adapters.Hosts;
 
-/// <summary>The shell scripts that inspect and prepare a host on which <c>pgcluster</c> is not installed yet. Each can be repeated.</summary>
+/// <summary>
+/// The shell scripts that inspect and prepare a host on which <c>pgcluster</c> is not installed yet. Each can be repeated.
+/// </summary>
 internal static class HostScripts
 {
     /// <summary>Where the package pgcluster is uploaded to.</summary>
@@ -23,7 +25,9 @@ internal static class HostScripts
         apt() { apt-get -qq -y --no-install-recommends -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@"; }
         """;
 
-    /// <summary>Prints the lines of a <see cref="Engine.Rules.HostSurvey"/>. A new host has no package lists: they are read into a temporary folder.</summary>
+    /// <summary>
+    /// Prints the lines of a <see cref="Engine.Rules.HostSurvey"/>. A new host has no package lists: they are read into a temporary folder.
+    /// </summary>
     public static string Survey(IEnumerable<string> paths) => $$"""
         . /etc/os-release
         echo "system=$PRETTY_NAME"
@@ -66,7 +70,9 @@ internal static class HostScripts
         done
         """;
 
-    /// <summary>Installs packages without starting their services or creating a server. Packages that are installed keep their version.</summary>
+    /// <summary>
+    /// Installs packages without starting their services or creating a server. Packages that are installed keep their version.
+    /// </summary>
     public static string Install(IEnumerable<string> packages) => $"""
         {Apt}
         mkdir -p /etc/postgresql-common/createcluster.d

@@ -22,17 +22,20 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
 
     public async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        var judged = new OperationPlan { Kind = OperationKinds.HostSetup, Cluster = host.Config.Name, Node = host.Node.Name, Checks = [.. Check()] };
+        var judged =
+            new OperationPlan { Kind = OperationKinds.HostSetup, Cluster = host.Config.Name, Node = host.Node.Name, Checks = [.. Check()] };
         if (judged.Refusal is null)
         {
             await FindChangesAsync(OsAccount.Find("postgres")!, cancellationToken);
         }
 
-        return MakePlan(judged, () => _changes.ForEach(change => Step(change.Name, change.Text, [host.Node.Name], StepTimeout, async token =>
-        {
-            await change.Run(token);
-            return "";
-        })));
+        return MakePlan(
+            judged,
+            () => _changes.ForEach(change => Step(change.Name, change.Text, [host.Node.Name], StepTimeout, async token =>
+            {
+                await change.Run(token);
+                return "";
+            })));
     }
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -51,7 +54,9 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         if (!OsAccount.IsRoot || !Systemctl.IsRunning)
         {
             yield return OsAccount.IsRoot
-                ? new("Systemd", CheckStatus.Failed, "systemd does not run on this host", "set the services up by hand", Reason.NotSupportedHere)
+                ? new(
+                    "Systemd", CheckStatus.Failed, "systemd does not run on this host", "set the services up by hand",
+                    Reason.NotSupportedHere)
                 : new("Root", CheckStatus.Failed, "the setup writes to /etc and starts services", "run it as root", Reason.AccessDenied);
             yield break;
         }
@@ -68,20 +73,24 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
             : new("Packages", CheckStatus.Failed, $"not installed: {missing}", $"apt install {missing}", Reason.MissingProgram);
 
         var (etcd, tls) = (host.Config.Etcd, host.Config.Tls);
-        string[] named = [etcd.CaFile, etcd.CertFile, etcd.KeyFile, tls.CaFile, tls.CertFile, tls.KeyFile, host.Config.Postgres.PasswordFile];
+        string[] named =
+            [etcd.CaFile, etcd.CertFile, etcd.KeyFile, tls.CaFile, tls.CertFile, tls.KeyFile, host.Config.Postgres.PasswordFile];
         yield return Array.Find(named, file => file.Length > 0 && !File.Exists(file)) is { } absent
             ? new("Files", CheckStatus.Failed, $"{absent} does not exist", "copy it to this host", Reason.InvalidConfiguration)
             : new("Files", CheckStatus.Passed, "the certificates and password files of the configuration exist");
 
         if (host.Node.DataDirectory.Length == 0)
         {
-            yield return new("DataDirectory", CheckStatus.Failed, $"{host.Node.Name} has no data_directory", "set it", Reason.InvalidConfiguration);
+            yield return new(
+                "DataDirectory", CheckStatus.Failed, $"{host.Node.Name} has no data_directory", "set it", Reason.InvalidConfiguration);
         }
 
-        if (NeedsEtcdSettings && (host.EtcdMembers[host.Node.Name].Scheme != Uri.UriSchemeHttps || etcd.CaFile.Length == 0 || etcd.CertFile.Length == 0))
+        if (NeedsEtcdSettings
+            && (host.EtcdMembers[host.Node.Name].Scheme != Uri.UriSchemeHttps || etcd.CaFile.Length == 0 || etcd.CertFile.Length == 0))
         {
             yield return new("EtcdTls", CheckStatus.Failed, "etcd would accept clients without a certificate",
-                "use https endpoints and set etcd.ca_file, etcd.cert_file and etcd.key_file, or configure etcd by hand", Reason.InvalidConfiguration);
+                "use https endpoints and set etcd.ca_file, etcd.cert_file and etcd.key_file, or configure etcd by hand",
+                Reason.InvalidConfiguration);
         }
 
         if (host.Pooler is { } pooler && OsAccount.Find("postgres") is { } postgres
@@ -89,19 +98,23 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         {
             if (files.WouldReplaceDatabases)
             {
-                yield return new("PoolerUnused", CheckStatus.Failed, $"{pooler.ConfigFile} has databases, and the proxy would replace the file",
+                yield return new(
+                    "PoolerUnused", CheckStatus.Failed, $"{pooler.ConfigFile} has databases, and the proxy would replace the file",
                     $"create {pooler.TemplateFile} from it");
             }
 
             if (host.Config.Postgres.AllowFrom.Count == 0)
             {
-                yield return new("AllowFrom", CheckStatus.Failed, "the pooler would admit no client", "set postgres.allow_from", Reason.InvalidConfiguration);
+                yield return new(
+                    "AllowFrom", CheckStatus.Failed, "the pooler would admit no client", "set postgres.allow_from",
+                    Reason.InvalidConfiguration);
             }
         }
     }
 
     private bool NeedsEtcdSettings =>
-        host.RunsEtcd && !DurableFile.ReadOrEmpty(EtcdSettingsFile).Split('\n').Any(line => line.StartsWith("ETCD_", StringComparison.Ordinal));
+        host.RunsEtcd
+        && !DurableFile.ReadOrEmpty(EtcdSettingsFile).Split('\n').Any(line => line.StartsWith("ETCD_", StringComparison.Ordinal));
 
     private async Task FindChangesAsync(OsAccount postgres, CancellationToken cancellationToken)
     {
@@ -114,13 +127,15 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
                 new(EtcdSettingsFile, HostTexts.EtcdSettings(host)),
             ]);
 
-            HostFile Copy(string file, string name) => new($"{HostTexts.EtcdFolder}/{name}", DurableFile.ReadOrEmpty(file, postgres), owner);
+            HostFile Copy(string file, string name) =>
+                new($"{HostTexts.EtcdFolder}/{name}", DurableFile.ReadOrEmpty(file, postgres), owner);
         }
 
         if (host.Pooler is { } pooler && new PoolerFiles(host.Config, pooler, postgres) is { AreCreated: false } files)
         {
             // "PgBouncer 1.18.0", then its libraries.
-            var version = await ProgramRunner.RunCheckedAsync(new(PgBouncer, ["--version"]), Reason.MissingProgram, StepTimeout, Time, cancellationToken);
+            var version = await ProgramRunner.RunCheckedAsync(
+                new(PgBouncer, ["--version"]), Reason.MissingProgram, StepTimeout, Time, cancellationToken);
             Configure("pooler", "pgbouncer.service", files.Generate(version.Split(' ', '\n')[1]));
         }
 
@@ -132,7 +147,9 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
             host.Pooler is null ? null : HostFile.DropIn("pgbouncer.service", HostTexts.PoolerUnit),
 
             // A host that has run an agent keeps its log format.
-            agent.IsEnabled || agent.IsActive || File.Exists(EnvironmentFile) ? null : new HostFile(EnvironmentFile, HostTexts.AgentEnvironment),
+            agent.IsEnabled || agent.IsActive || File.Exists(EnvironmentFile)
+                ? null
+                : new HostFile(EnvironmentFile, HostTexts.AgentEnvironment),
         ];
         if (unitFiles.OfType<HostFile>().Where(file => !file.IsCurrent).ToList() is [_, ..] outdated)
         {
@@ -142,7 +159,8 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         if (DebianCluster.Find(host.Node.DataDirectory) is { } debian && new DebianStarter(debian, _systemd) is var starter
             && await starter.IsArmedAsync(cancellationToken))
         {
-            _changes.Add(("disarm", $"mask {debian.Unit} and set its start.conf to manual; a running server keeps running", starter.DisarmAsync));
+            _changes.Add(
+                ("disarm", $"mask {debian.Unit} and set its start.conf to manual; a running server keeps running", starter.DisarmAsync));
         }
 
         var states = await Task.WhenAll(host.Units.Select(unit => _systemd.ShowAsync(unit, cancellationToken)));

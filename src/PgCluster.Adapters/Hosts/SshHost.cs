@@ -2,7 +2,9 @@ using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Hosts;
 
-/// <summary>A host that is reached with the system's <c>ssh</c>. Scripts and files travel on standard input, so no secret is an argument.</summary>
+/// <summary>
+/// A host that is reached with the system's <c>ssh</c>. Scripts and files travel on standard input, so no secret is an argument.
+/// </summary>
 internal sealed class SshHost(SshTarget target, TimeProvider time)
 {
     // The caller's step has the timeout that counts.
@@ -45,7 +47,8 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
 
     /// <inheritdoc cref="RunAsync"/>
     public Task UploadAsync(byte[] content, string path, CancellationToken cancellationToken) => RunCheckedAsync(
-        $"{Exclusive} sh -ec {HostScripts.Quote($"base64 --decode >{HostScripts.Quote(path)}")}", Convert.ToBase64String(content), cancellationToken);
+        $"{Exclusive} sh -ec {HostScripts.Quote($"base64 --decode >{HostScripts.Quote(path)}")}", Convert.ToBase64String(content),
+        cancellationToken);
 
     private async Task<string> RunCheckedAsync(string command, string input, CancellationToken cancellationToken)
     {
@@ -57,16 +60,21 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
                 $"on {target.Name}: {Cause(result)}") { Target = target.Name };
     }
 
-    private Task<ProgramResult> SendAsync(string command, string input, TimeSpan timeout, CancellationToken cancellationToken) => ProgramRunner.RunAsync(
-        new ProgramCommand("ssh", ["-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10", "--", target.Destination, command])
-        {
-            Input = input.ReplaceLineEndings("\n"),
-        },
-        timeout, time, cancellationToken);
+    private Task<ProgramResult> SendAsync(string command, string input, TimeSpan timeout, CancellationToken cancellationToken) =>
+        ProgramRunner.RunAsync(
+            new ProgramCommand(
+                "ssh",
+                ["-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10", "--", target.Destination, command])
+            {
+                Input = input.ReplaceLineEndings("\n"),
+            },
+            timeout, time, cancellationToken);
 
     private static string AsRoot(string command) => $"sh -c '[ \"$(id -u)\" = 0 ] || set -- sudo -n \"$@\"; exec \"$@\"' sh {command}";
 
-    /// <summary>The shell reads a group to its end before it runs it: a script that was cut off does nothing, and no command reads the rest.</summary>
+    /// <summary>
+    /// The shell reads a group to its end before it runs it: a script that was cut off does nothing, and no command reads the rest.
+    /// </summary>
     private static string Whole(string script) => $"{{\ncd /\numask 022\nexport LC_ALL=C.UTF-8\n{script}\n}} </dev/null\n";
 
     private static string Cause(ProgramResult result) => string.Join("; ", (result.Error.Trim().Length > 0 ? result.Error : result.Output)

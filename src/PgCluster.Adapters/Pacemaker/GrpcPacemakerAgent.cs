@@ -16,15 +16,23 @@ internal sealed class GrpcPacemakerAgent(CallInvoker invoker) : IPacemakerAgent
         [.. (await _agent.SimulateMoveAsync(new SimulateMoveRequest { Target = target }, cancellationToken: cancellationToken)).Actions];
 
     public Task MoveAsync(OperationToken operation, string target, CancellationToken cancellationToken) =>
-        _agent.MoveAsync(new MoveRequest { Operation = PeerMessages.ToWire(operation), Target = target }, cancellationToken: cancellationToken).ResponseAsync;
+        _agent.MoveAsync(
+            new MoveRequest { Operation = PeerMessages.ToWire(operation), Target = target },
+            cancellationToken: cancellationToken).ResponseAsync;
 
-    public async Task<Promotion> WaitForPromotionAsync(OperationToken operation, string node, CancellationToken cancellationToken) => PeerMessages.FromWire(
-        await _agent.WaitForPromotionAsync(new WaitForPromotionRequest { Operation = PeerMessages.ToWire(operation), Node = node }, cancellationToken: cancellationToken));
+    public async Task<Promotion> WaitForPromotionAsync(OperationToken operation, string node, CancellationToken cancellationToken) =>
+        PeerMessages.FromWire(
+            await _agent.WaitForPromotionAsync(
+                new WaitForPromotionRequest { Operation = PeerMessages.ToWire(operation), Node = node },
+                cancellationToken: cancellationToken));
 
-    public Task ClearMoveAsync(CancellationToken cancellationToken) => _agent.ClearMoveAsync(new ClearMoveRequest(), cancellationToken: cancellationToken).ResponseAsync;
+    public Task ClearMoveAsync(CancellationToken cancellationToken) =>
+        _agent.ClearMoveAsync(new ClearMoveRequest(), cancellationToken: cancellationToken).ResponseAsync;
 
     public Task SetStandbyAsync(OperationToken operation, string node, CancellationToken cancellationToken) =>
-        _agent.SetStandbyAsync(new SetStandbyRequest { Operation = PeerMessages.ToWire(operation), Node = node }, cancellationToken: cancellationToken).ResponseAsync;
+        _agent.SetStandbyAsync(
+            new SetStandbyRequest { Operation = PeerMessages.ToWire(operation), Node = node },
+            cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<string> SettleAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {

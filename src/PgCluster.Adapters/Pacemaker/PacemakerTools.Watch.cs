@@ -33,14 +33,17 @@ internal sealed partial class PacemakerTools
     }
 
     /// <summary>
-    /// Runs the monitor and tells what it says. It is to die with this process, however that dies: it would read the end of its input for ever. The kernel sends that signal when the thread ends that started it.
+    /// Runs the monitor and tells what it says. It is to die with this process, however that dies: it would read the end of its input for
+    /// ever. The kernel sends that signal when the thread ends that started it.
     /// </summary>
     private void Listen(TaskCompletionSource<OsProcess> started, ChannelWriter<string> told)
     {
         try
         {
-            // The monitor runs a program after everything that a resource does; env prints what it is told, and that comes out here, between what the monitor draws for a terminal that is none.
-            var monitor = ProgramRunner.Start(new ProgramCommand("setpriv", ["--pdeathsig", "TERM", "--", Path.Combine(_directory, "crm_mon"), "--external-agent", "/usr/bin/env"])
+            // The monitor runs a program after everything that a resource does; env prints what it is told, and that comes out here,
+            // between what the monitor draws for a terminal that is none.
+            var monitor = ProgramRunner.Start(new ProgramCommand(
+                "setpriv", ["--pdeathsig", "TERM", "--", Path.Combine(_directory, "crm_mon"), "--external-agent", "/usr/bin/env"])
             {
                 Environment = new Dictionary<string, string?> { ["TERM"] = "vt100" },
             });

@@ -6,7 +6,8 @@ using PgCluster.Engine.Pacemaker;
 namespace PgCluster.Adapters.Pacemaker;
 
 /// <summary>
-/// Pacemaker through the tools that are installed beside it. What is asked goes to the tools as arguments, and no shell reads it. Whoever runs them has to be root or in Pacemaker's group, <c>haclient</c>.
+/// Pacemaker through the tools that are installed beside it. What is asked goes to the tools as arguments, and no shell reads it. Whoever
+/// runs them has to be root or in Pacemaker's group, <c>haclient</c>.
 /// </summary>
 internal sealed partial class PacemakerTools : IPacemaker
 {
@@ -24,7 +25,8 @@ internal sealed partial class PacemakerTools : IPacemaker
     /// <param name="options">The budgets.</param>
     /// <param name="time">Their clock.</param>
     /// <param name="directory">Where the tools are; empty to look for them as a shell does.</param>
-    public PacemakerTools(PacemakerConfig options, TimeProvider time, string directory = "") => (_options, _time, _directory) = (options, time, directory);
+    public PacemakerTools(PacemakerConfig options, TimeProvider time, string directory = "") =>
+        (_options, _time, _directory) = (options, time, directory);
 
     public async Task<Cib> ReadAsync(CancellationToken cancellationToken) =>
         Cib.Parse(await QueryAsync("cibadmin", ["--query", "--local"], cancellationToken));
@@ -38,15 +40,23 @@ internal sealed partial class PacemakerTools : IPacemaker
         }
 
         // Up to Corosync 3.0 it says nothing of a node that it does not know, and calls that a success.
-        return (await QueryAsync("corosync-cfgtool", ["-a", id], cancellationToken)).Trim().Split([' ', '\n'], 2)[0] is { Length: > 0 } address
+        return (await QueryAsync("corosync-cfgtool", ["-a", id], cancellationToken)).Trim()
+            .Split([' ', '\n'], 2)[0] is { Length: > 0 } address
             ? address
-            : throw new PgClusterException(Reason.PacemakerUnavailable, $"corosync knows no address of node {id}: name the node in [[nodes]], or see corosync-cfgtool -s");
+            : throw new PgClusterException(
+                Reason.PacemakerUnavailable,
+                $"corosync knows no address of node {id}: name the node in [[nodes]], or see corosync-cfgtool -s");
     }
 
     public Task MoveAsync(string group, string node, TimeSpan lifetime, CancellationToken cancellationToken) => MoveAsync(
-        ["--resource", group, "--node", node, "--lifetime", string.Create(CultureInfo.InvariantCulture, $"PT{Math.Ceiling(lifetime.TotalSeconds):0}S")], new Dictionary<string, string?>(), cancellationToken);
+        [
+            "--resource", group, "--node", node, "--lifetime",
+            string.Create(CultureInfo.InvariantCulture, $"PT{Math.Ceiling(lifetime.TotalSeconds):0}S")
+        ],
+        new Dictionary<string, string?>(), cancellationToken);
 
-    public Task ClearAsync(string group, CancellationToken cancellationToken) => OrderAsync("crm_resource", ["--clear", "--resource", group], cancellationToken);
+    public Task ClearAsync(string group, CancellationToken cancellationToken) =>
+        OrderAsync("crm_resource", ["--clear", "--resource", group], cancellationToken);
 
     public Task RefreshAsync(string resource, string node, CancellationToken cancellationToken) =>
         OrderAsync("crm_resource", ["--refresh", "--resource", resource, "--node", node], cancellationToken);
@@ -58,7 +68,8 @@ internal sealed partial class PacemakerTools : IPacemaker
         try
         {
             await File.WriteAllTextAsync(copy, await QueryAsync("cibadmin", ["--query", "--local"], cancellationToken), cancellationToken);
-            await MoveAsync(["--resource", group, "--node", node], new Dictionary<string, string?> { ["CIB_file"] = copy }, cancellationToken);
+            await MoveAsync(
+                ["--resource", group, "--node", node], new Dictionary<string, string?> { ["CIB_file"] = copy }, cancellationToken);
             return TransitionSummary.Read(await QueryAsync("crm_simulate", ["--simulate", "--xml-file", copy], cancellationToken));
         }
         finally
@@ -68,14 +79,18 @@ internal sealed partial class PacemakerTools : IPacemaker
     }
 
     public Task SetMaintenanceAsync(bool on, CancellationToken cancellationToken) =>
-        OrderAsync("crm_attribute", ["--type", "crm_config", "--name", "maintenance-mode", .. on ? (string[])["--update", "true"] : ["--delete"]], cancellationToken);
+        OrderAsync(
+            "crm_attribute", ["--type", "crm_config", "--name", "maintenance-mode", .. on ? (string[])["--update", "true"] : ["--delete"]],
+            cancellationToken);
 
     public Task SetStandbyAsync(string node, bool on, CancellationToken cancellationToken) =>
-        OrderAsync("crm_attribute", ["--node", node, "--name", "standby", .. on ? (string[])["--update", "on"] : ["--delete"]], cancellationToken);
+        OrderAsync(
+            "crm_attribute", ["--node", node, "--name", "standby", .. on ? (string[])["--update", "on"] : ["--delete"]], cancellationToken);
 
     public bool HasLockFile(string temporaryDirectory) => File.Exists(Path.Combine(temporaryDirectory, LockFile));
 
-    public void MakeLockFile(string temporaryDirectory) => Change(temporaryDirectory, "made", path => DurableFile.Write(path, "", UnixFileMode.UserRead | UnixFileMode.UserWrite));
+    public void MakeLockFile(string temporaryDirectory) =>
+        Change(temporaryDirectory, "made", path => DurableFile.Write(path, "", UnixFileMode.UserRead | UnixFileMode.UserWrite));
 
     public void RemoveLockFile(string temporaryDirectory) => Change(temporaryDirectory, "removed", File.Delete);
 
@@ -94,10 +109,12 @@ internal sealed partial class PacemakerTools : IPacemaker
     /// <summary>Versions before 2.1 call the promoted role master, and later ones do not know that word any more.</summary>
     private async Task MoveAsync(string[] what, Dictionary<string, string?> environment, CancellationToken cancellationToken)
     {
-        var result = await RunAsync("crm_resource", ["--move", "--promoted", .. what], environment, _options.CommandTimeout, cancellationToken);
+        var result = await RunAsync(
+            "crm_resource", ["--move", "--promoted", .. what], environment, _options.CommandTimeout, cancellationToken);
         if (result.ExitCode == Usage)
         {
-            result = await RunAsync("crm_resource", ["--move", "--master", .. what], environment, _options.CommandTimeout, cancellationToken);
+            result = await RunAsync(
+                "crm_resource", ["--move", "--master", .. what], environment, _options.CommandTimeout, cancellationToken);
         }
 
         Check("crm_resource", result);
@@ -110,11 +127,14 @@ internal sealed partial class PacemakerTools : IPacemaker
         Check(tool, await RunAsync(tool, arguments, new Dictionary<string, string?>(), _options.CommandTimeout, cancellationToken));
 
     private async Task<ProgramResult> RunAsync(
-        string tool, IReadOnlyList<string> arguments, Dictionary<string, string?> environment, TimeSpan timeout, CancellationToken cancellationToken)
+        string tool, IReadOnlyList<string> arguments, Dictionary<string, string?> environment, TimeSpan timeout,
+        CancellationToken cancellationToken)
     {
         try
         {
-            return await ProgramRunner.RunAsync(new ProgramCommand(Path.Combine(_directory, tool), arguments) { Environment = environment }, timeout, _time, cancellationToken);
+            return await ProgramRunner.RunAsync(
+                new ProgramCommand(Path.Combine(_directory, tool), arguments) { Environment = environment }, timeout, _time,
+                cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.StepTimeout)
         {
@@ -126,7 +146,10 @@ internal sealed partial class PacemakerTools : IPacemaker
         ? result.Output
         : throw new PgClusterException(
             Reason.PacemakerUnavailable,
-            string.Create(CultureInfo.InvariantCulture, $"'{tool}' failed with exit code {result.ExitCode}: {(result.Error.Length > 0 ? result.Error : result.Output).Trim().ReplaceLineEndings("; ")}"));
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"'{tool}' failed with exit code {result.ExitCode}: "
+                    + $"{(result.Error.Length > 0 ? result.Error : result.Output).Trim().ReplaceLineEndings("; ")}"));
 }
 
 /// <summary>The part of what <c>crm_simulate</c> prints that says what would be done.</summary>

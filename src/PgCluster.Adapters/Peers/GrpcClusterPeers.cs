@@ -12,7 +12,9 @@ namespace PgCluster.Adapters.Peers;
 /// <summary>Reaches agents and keepers over gRPC; one peer an address, kept until it is disposed.</summary>
 internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : IClusterPeers, IDisposable
 {
-    private readonly GrpcTlsOptions? _tls = config.Tls.Enabled ? new GrpcTlsOptions(config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile) : null;
+    private readonly GrpcTlsOptions? _tls = config.Tls.Enabled
+        ? new GrpcTlsOptions(config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile)
+        : null;
     private readonly ConcurrentDictionary<string, Lazy<Peer>> _peers = new(StringComparer.Ordinal);
 
     public INodeAgent Node(string name) => new GrpcNodeAgent(name, new NodeAgent.NodeAgentClient(Agent(name)));
@@ -73,7 +75,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     public CallInvoker Agent(string name)
     {
         var node = config.Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
-            Reason.NodeNotFound, $"no node is named {name}; there are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = name };
+            Reason.NodeNotFound,
+            $"no node is named {name}; there are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = name };
         return At(node.Agent.ToString()).Ours($"the agent of {name}", Reason.AgentUnreachable);
     }
 

@@ -8,8 +8,12 @@ namespace PgCluster.Adapters.Peers;
 internal sealed class GrpcDaemonControl(DaemonKeeper.DaemonKeeperClient keeper) : IDaemonControl
 {
     public async Task<IReadOnlyList<ClusterDaemon>> ListAsync(CancellationToken cancellationToken) =>
-        [.. (await keeper.ListDaemonsAsync(new ListDaemonsRequest(), cancellationToken: cancellationToken)).DaemonJson.Select(DaemonRecord.FromJson).OfType<ClusterDaemon>()];
+        [
+            .. (await keeper.ListDaemonsAsync(new ListDaemonsRequest(), cancellationToken: cancellationToken)).DaemonJson
+                .Select(DaemonRecord.FromJson).OfType<ClusterDaemon>()
+        ];
 
     public Task OrderAsync(ClusterDaemon daemon, DaemonOrder order, CancellationToken cancellationToken) => keeper.OrderDaemonAsync(
-        new OrderDaemonRequest { Name = daemon.Name, Pid = daemon.Pid, StartTicks = daemon.StartTicks, OrderJson = order.ToJson() }, cancellationToken: cancellationToken).ResponseAsync;
+        new OrderDaemonRequest { Name = daemon.Name, Pid = daemon.Pid, StartTicks = daemon.StartTicks, OrderJson = order.ToJson() },
+        cancellationToken: cancellationToken).ResponseAsync;
 }

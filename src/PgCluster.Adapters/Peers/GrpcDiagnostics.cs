@@ -13,16 +13,26 @@ internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient 
         (await AskAsync(call => client.GetCertificatesAsync(new(), call), cancellationToken))
         .Files.Select(f => new CertificateExpiry(f.Option, DateTimeOffset.FromUnixTimeMilliseconds(f.ExpiresUnixMs), f.Problem));
 
-    public async Task<(IEnumerable<LogLine> Lines, IEnumerable<string> Notes)> GetLogAsync(LogSource source, DateTimeOffset since, DateTimeOffset until, CancellationToken cancellationToken)
+    public async Task<(IEnumerable<LogLine> Lines, IEnumerable<string> Notes)> GetLogAsync(
+        LogSource source, DateTimeOffset since, DateTimeOffset until, CancellationToken cancellationToken)
     {
-        var request = new GetLogRequest { SinceUnixMs = since.ToUnixTimeMilliseconds(), UntilUnixMs = until.ToUnixTimeMilliseconds(), OfPostgres = source == LogSource.Postgres };
+        var request = new GetLogRequest
+        {
+            SinceUnixMs = since.ToUnixTimeMilliseconds(),
+            UntilUnixMs = until.ToUnixTimeMilliseconds(),
+            OfPostgres = source == LogSource.Postgres
+        };
         var answer = await AskAsync(call => client.GetLogAsync(request, call), cancellationToken);
-        return (answer.Lines.Select(line => new LogLine(DateTimeOffset.FromUnixTimeMilliseconds(line.UnixMs), line.Level, line.Message)), answer.Notes);
+        return (answer.Lines.Select(line => new LogLine(DateTimeOffset.FromUnixTimeMilliseconds(line.UnixMs), line.Level, line.Message)),
+            answer.Notes);
     }
 
     /// <summary>Why the receiver did not take the message; null when it did.</summary>
     public async Task<string?> TestNotificationAsync(string receiver, CancellationToken cancellationToken) =>
-        (await AskAsync(call => client.TestNotificationAsync(new() { Name = receiver }, call), cancellationToken)).Error is { Length: > 0 } error ? error : null;
+        (await AskAsync(call => client.TestNotificationAsync(new() { Name = receiver }, call), cancellationToken)).Error
+            is { Length: > 0 } error
+            ? error
+            : null;
 
     private async Task<T> AskAsync<T>(Func<CallOptions, AsyncUnaryCall<T>> call, CancellationToken cancellationToken)
     {
@@ -36,7 +46,8 @@ internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient 
         }
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
-            throw new PgClusterException(Reason.NotSupportedHere, $"{who} is too old for this; install this version there, then Update-PgDaemon", e)
+            throw new PgClusterException(
+                Reason.NotSupportedHere, $"{who} is too old for this; install this version there, then Update-PgDaemon", e)
             {
                 Remedy = "Install this version there, then run Update-PgDaemon.",
             };

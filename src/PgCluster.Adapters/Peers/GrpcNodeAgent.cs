@@ -21,7 +21,8 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     }
 
     public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken) =>
-        agent.VouchAsync(new VouchRequest { Leader = leader, Term = term, StoreIsFull = storeIsFull }, cancellationToken: cancellationToken).ResponseAsync;
+        agent.VouchAsync(new VouchRequest { Leader = leader, Term = term, StoreIsFull = storeIsFull }, cancellationToken: cancellationToken)
+            .ResponseAsync;
 
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken)
     {
@@ -51,24 +52,34 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     }
 
     public Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken) =>
-        agent.CheckpointAsync(new CheckpointRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
+        agent.CheckpointAsync(
+            new CheckpointRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
 
-    public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
+    public async Task<PostgresShutdown> StopPrimaryAsync(
+        OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
     {
-        var request = new StopPrimaryRequest { Operation = PeerMessages.ToWire(operation), Target = target, ExpiryMs = (long)expiry.TotalMilliseconds };
+        var request = new StopPrimaryRequest
+        {
+            Operation = PeerMessages.ToWire(operation),
+            Target = target,
+            ExpiryMs = (long)expiry.TotalMilliseconds
+        };
         var answer = await agent.StopPrimaryAsync(request, cancellationToken: cancellationToken);
         return new PostgresShutdown(answer.Clean, new Lsn(answer.CheckpointLsn), answer.Timeline);
     }
 
     public Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken) =>
-        agent.RestartPrimaryAsync(new RestartPrimaryRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
+        agent.RestartPrimaryAsync(
+            new RestartPrimaryRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) =>
-        new((await agent.WaitForReplayAsync(new WaitForReplayRequest { Lsn = lsn.Value }, cancellationToken: cancellationToken)).ReplayedLsn);
+        new((await agent.WaitForReplayAsync(
+            new WaitForReplayRequest { Lsn = lsn.Value }, cancellationToken: cancellationToken)).ReplayedLsn);
 
     public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        var answer = await agent.PromoteAsync(new PromoteRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken);
+        var answer = await agent.PromoteAsync(
+            new PromoteRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken);
         return PeerMessages.FromWire(answer);
     }
 
@@ -84,14 +95,22 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
 
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken)
     {
-        var answer = await agent.SurveyAsync(new SurveyRequest { Others = { others.Select(PeerMessages.ToWire) } }, cancellationToken: cancellationToken);
+        var answer = await agent.SurveyAsync(
+            new SurveyRequest { Others = { others.Select(PeerMessages.ToWire) } }, cancellationToken: cancellationToken);
         return NodeSurvey.FromJson(answer.SurveyJson)
             ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
     }
 
-    public Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken) => agent.AdoptAsync(
-        new AdoptRequest { Operation = PeerMessages.ToWire(operation), SystemIdentifier = systemIdentifier, Upstream = PeerMessages.ToWire(upstream) },
-        cancellationToken: cancellationToken).ResponseAsync;
+    public Task AdoptAsync(
+        OperationToken operation, string systemIdentifier, UpstreamAddress upstream,
+        CancellationToken cancellationToken) => agent.AdoptAsync(
+            new AdoptRequest
+            {
+                Operation = PeerMessages.ToWire(operation),
+                SystemIdentifier = systemIdentifier,
+                Upstream = PeerMessages.ToWire(upstream)
+            },
+            cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken)
     {
@@ -100,7 +119,8 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     }
 
     public Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
-        agent.BeginServerAsync(new BeginServerRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
+        agent.BeginServerAsync(
+            new BeginServerRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
@@ -114,11 +134,14 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         return PeerMessages.FromWire(name, await agent.InspectRejoinAsync(request, cancellationToken: cancellationToken));
     }
 
-    public async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken) =>
-        PeerMessages.FromWire(await agent.RejoinAsync(PeerMessages.ToWire(operation, upstream, order), cancellationToken: cancellationToken));
+    public async Task<RejoinOutcome> RejoinAsync(
+        OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken) =>
+        PeerMessages.FromWire(
+            await agent.RejoinAsync(PeerMessages.ToWire(operation, upstream, order), cancellationToken: cancellationToken));
 
     public Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
-        agent.RestartServerAsync(new RestartServerRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
+        agent.RestartServerAsync(
+            new RestartServerRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<IReadOnlyList<PgCluster.ClientSession>> GetSessionsAsync(CancellationToken cancellationToken)
     {
@@ -131,7 +154,8 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
 
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
-        var asked = new AdjustRolesRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor };
+        var asked =
+            new AdjustRolesRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor };
         var answer = await agent.AdjustRolesAsync(asked, cancellationToken: cancellationToken);
         return RolePlanJson.FromJson(answer.PlanJson)
             ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
@@ -145,7 +169,9 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         return report.Name == name
             ? report
             : throw new PgClusterException(
-                Reason.InvalidConfiguration, $"what answers at the address of {name}'s agent is the agent of {report.Name}: 'agent' of one of them is wrong in the configuration, or it was started with the wrong name")
+                Reason.InvalidConfiguration,
+                $"what answers at the address of {name}'s agent is the agent of {report.Name}: 'agent' of one of them is wrong in the "
+                    + $"configuration, or it was started with the wrong name")
             { Target = name };
     }
 }

@@ -10,20 +10,26 @@ namespace PgCluster.Adapters.Peers;
 /// <param name="pgcm">The same as pgsql-cluster-manager's agent has it; null for a pooler that no such agent can keep.</param>
 internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperClient keeper, PgcmPoolerAgent? pgcm) : IPoolerAgent
 {
-    public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => OrPgcmAsync(true, () => GetOursAsync(cancellationToken), p => Task.FromResult(p.Describe()));
+    public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) =>
+        OrPgcmAsync(true, () => GetOursAsync(cancellationToken), p => Task.FromResult(p.Describe()));
 
-    public Task<PgCluster.PauseLease> PauseAsync(string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) => OrPgcmAsync(
-        false, () => PauseOursAsync(leaseId, holder, timeout, expiry, cancellationToken), p => p.PauseAsync(leaseId, holder, timeout, expiry, cancellationToken));
+    public Task<PgCluster.PauseLease> PauseAsync(
+        string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) => OrPgcmAsync(
+            false, () => PauseOursAsync(leaseId, holder, timeout, expiry, cancellationToken),
+            p => p.PauseAsync(leaseId, holder, timeout, expiry, cancellationToken));
 
     public Task PreparePauseAsync(CancellationToken cancellationToken) =>
         keeper.PreparePauseAsync(new PausePoolerRequest { Pooler = pooler }, cancellationToken: cancellationToken).ResponseAsync;
 
     public Task<bool> ResumeAsync(string? leaseId, CancellationToken cancellationToken) => OrPgcmAsync(
-        false, () => ResumeOursAsync(new ResumePoolerRequest { Pooler = pooler, LeaseId = leaseId ?? "" }, cancellationToken), p => p.ResumeAsync(cancellationToken));
+        false, () => ResumeOursAsync(new ResumePoolerRequest { Pooler = pooler, LeaseId = leaseId ?? "" }, cancellationToken),
+        p => p.ResumeAsync(cancellationToken));
 
-    public Task<bool> FinishAsync(string leaseId, CancellationToken cancellationToken) => ResumeOursAsync(new ResumePoolerRequest { Pooler = pooler, LeaseId = leaseId, ForGood = true }, cancellationToken);
+    public Task<bool> FinishAsync(string leaseId, CancellationToken cancellationToken) =>
+        ResumeOursAsync(new ResumePoolerRequest { Pooler = pooler, LeaseId = leaseId, ForGood = true }, cancellationToken);
 
-    public Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken) => OrPgcmAsync(false, () => ConfirmOursAsync(target, cancellationToken), p => p.ConfirmTargetAsync(cancellationToken));
+    public Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken) =>
+        OrPgcmAsync(false, () => ConfirmOursAsync(target, cancellationToken), p => p.ConfirmTargetAsync(cancellationToken));
 
     public async Task<int> DropStraysAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
@@ -40,7 +46,9 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     }
 
     /// <summary>Asks ours, and pgsql-cluster-manager's where it is that.</summary>
-    /// <param name="anew">Whether ours is asked also where theirs was there the last time: the looks notice a successor, the orders between them lose no time.</param>
+    /// <param name="anew">
+    /// Whether ours is asked also where theirs was there the last time: the looks notice a successor, the orders between them lose no time.
+    /// </param>
     /// <param name="ours">The call to ours.</param>
     /// <param name="theirs">The call to theirs.</param>
     private async Task<T> OrPgcmAsync<T>(bool anew, Func<Task<T>> ours, Func<PgcmPoolerAgent, Task<T>> theirs)
@@ -72,7 +80,8 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
             ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "keeper", pooler);
     }
 
-    private async Task<PgCluster.PauseLease> PauseOursAsync(string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken)
+    private async Task<PgCluster.PauseLease> PauseOursAsync(
+        string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken)
     {
         var request = new PausePoolerRequest
         {
@@ -90,7 +99,13 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
 
     private async Task<bool> ConfirmOursAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
-        var request = new ConfirmTargetRequest { Pooler = pooler, Host = target.Address.Host, Port = target.Address.Port, InsteadOf = target.InsteadOf ?? "" };
+        var request = new ConfirmTargetRequest
+        {
+            Pooler = pooler,
+            Host = target.Address.Host,
+            Port = target.Address.Port,
+            InsteadOf = target.InsteadOf ?? ""
+        };
         await keeper.ConfirmTargetAsync(request, cancellationToken: cancellationToken);
         return true;
     }

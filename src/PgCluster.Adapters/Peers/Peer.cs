@@ -9,7 +9,8 @@ using PgCluster.Protos.Pgcm;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>
-/// An agent or a keeper of ours at its address, or what is in its place yet: pgsql-cluster-manager's agent, at an address of its own and in plain text. It is that where nobody listens for ours and the other one answers.
+/// An agent or a keeper of ours at its address, or what is in its place yet: pgsql-cluster-manager's agent, at an address of its own and in
+/// plain text. It is that where nobody listens for ours and the other one answers.
 /// </summary>
 /// <param name="address">host:port of ours.</param>
 /// <param name="pgcm">Where pgsql-cluster-manager's service is; null for nowhere.</param>
@@ -30,7 +31,8 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
     /// <summary>The way to the services of ours.</summary>
     /// <param name="who">Who is there, in words, for errors.</param>
     /// <param name="unreachable">The reason when nobody answers.</param>
-    public CallInvoker Ours(string who, Reason unreachable) => _ours.Intercept(new PeerFailures(who, _ours.Target, unreachable, WasAnsweredAsync));
+    public CallInvoker Ours(string who, Reason unreachable) =>
+        _ours.Intercept(new PeerFailures(who, _ours.Target, unreachable, WasAnsweredAsync));
 
     /// <summary>The way to pgsql-cluster-manager's service.</summary>
     /// <inheritdoc cref="Ours"/>
@@ -53,7 +55,8 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
 
     /// <summary>Whether nobody listens there: not one who is slow, or has the wrong certificate.</summary>
     private static bool IsRefused(Exception failure) =>
-        failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused } || (failure.InnerException is { } inner && IsRefused(inner));
+        failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
+        || (failure.InnerException is { } inner && IsRefused(inner));
 
     /// <summary>Finds out whether pgsql-cluster-manager's is there instead.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.ForeignAgent"/>: it is.</exception>
@@ -63,7 +66,9 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
         _isPgcm = failure is not null && IsRefused(failure) && await PgcmAnswersAsync(cancellationToken);
         if (_isPgcm)
         {
-            throw new PgClusterException(Reason.ForeignAgent, $"nobody listens at {_ours.Target}, and pgsql-cluster-manager's agent does at {_pgcm!.Target}", failure);
+            throw new PgClusterException(
+                Reason.ForeignAgent, $"nobody listens at {_ours.Target}, and pgsql-cluster-manager's agent does at {_pgcm!.Target}",
+                failure);
         }
     }
 
@@ -77,7 +82,8 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
         try
         {
             var client = new Failover.FailoverClient(_pgcm);
-            var answer = await GrpcConnection.WithinAsync(_budget, time, call => client.health_checkAsync(new Empty(), call), null, cancellationToken);
+            var answer = await GrpcConnection.WithinAsync(
+                _budget, time, call => client.health_checkAsync(new Empty(), call), null, cancellationToken);
             return answer.Status == HealthCheckResponse.Types.Status.Healthy;
         }
         catch (RpcException)

@@ -9,7 +9,8 @@ namespace PgCluster.Adapters.Peers;
 /// <param name="address">Where it is.</param>
 /// <param name="unreachable">The reason when it does not answer.</param>
 /// <param name="answered">Is told how each call went, null for well, and may have a better reason.</param>
-internal sealed class PeerFailures(string who, string address, Reason unreachable, Func<RpcException?, CancellationToken, Task> answered) : Interceptor
+internal sealed class PeerFailures(string who, string address, Reason unreachable, Func<RpcException?, CancellationToken, Task> answered)
+    : Interceptor
 {
     /// <summary>The error for an answer that cannot be parsed.</summary>
     public static PgClusterException Unreadable(Reason reason, string peer, string target) =>
@@ -20,11 +21,13 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
         };
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
-        TRequest request, ClientInterceptorContext<TRequest, TResponse> context, AsyncUnaryCallContinuation<TRequest, TResponse> continuation)
+        TRequest request, ClientInterceptorContext<TRequest, TResponse> context,
+        AsyncUnaryCallContinuation<TRequest, TResponse> continuation)
     {
         var call = continuation(request, context);
         return new AsyncUnaryCall<TResponse>(
-            AnswerAsync(call.ResponseAsync, context.Method.Name, context.Options.CancellationToken), call.ResponseHeadersAsync, call.GetStatus, call.GetTrailers, call.Dispose);
+            AnswerAsync(call.ResponseAsync, context.Method.Name, context.Options.CancellationToken), call.ResponseHeadersAsync,
+            call.GetStatus, call.GetTrailers, call.Dispose);
     }
 
     private async Task<TResponse> AnswerAsync<TResponse>(Task<TResponse> call, string method, CancellationToken cancellationToken)
@@ -53,12 +56,14 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
         }
         catch (PgClusterException e) when (e.Reason == Reason.ForeignAgent)
         {
-            return new PgClusterException(Reason.ForeignAgent, $"{who} is pgsql-cluster-manager's, which does not know {method}: {e.Message}", e);
+            return new PgClusterException(
+                Reason.ForeignAgent, $"{who} is pgsql-cluster-manager's, which does not know {method}: {e.Message}", e);
         }
 
         return GrpcReason.Find(failure) is { } reason
             ? new PgClusterException(reason, failure.Status.Detail, failure) { Remedy = GrpcReason.FindRemedy(failure) }
             : new PgClusterException(
-                failure.StatusCode == StatusCode.Unauthenticated ? Reason.AccessDenied : unreachable, $"{who} at {address} does not answer {method}: {failure.Describe()}", failure);
+                failure.StatusCode == StatusCode.Unauthenticated ? Reason.AccessDenied : unreachable,
+                $"{who} at {address} does not answer {method}: {failure.Describe()}", failure);
     }
 }

@@ -79,7 +79,8 @@ internal static class PeerMessages
     };
 
     /// <summary>To the wire.</summary>
-    public static Wire.NodeAddress ToWire(UpstreamAddress address) => new() { Name = address.Name, Host = address.Host, Port = address.Port };
+    public static Wire.NodeAddress ToWire(UpstreamAddress address) =>
+        new() { Name = address.Name, Host = address.Host, Port = address.Port };
 
     /// <summary>From the wire.</summary>
     public static UpstreamAddress FromWire(Wire.NodeAddress address) => new(address.Name, address.Host, address.Port);
@@ -150,7 +151,8 @@ internal static class PeerMessages
     /// <summary>From the wire.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a method that this version does not know.</exception>
     public static RejoinOrder FromWire(Wire.RejoinRequest request) => new(
-        Known<RepairMethod>(request.Method), Known<RejoinMethod>(request.Planned), request.HasDiscardedBytes ? request.DiscardedBytes : null, request.KeepCopy);
+        Known<RepairMethod>(request.Method), Known<RejoinMethod>(request.Planned),
+        request.HasDiscardedBytes ? request.DiscardedBytes : null, request.KeepCopy);
 
     /// <summary>From the wire.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a method that this version does not know.</exception>

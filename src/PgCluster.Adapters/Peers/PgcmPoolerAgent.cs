@@ -5,11 +5,13 @@ using PgCluster.Protos.Pgcm;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>
-/// A pooler that pgsql-cluster-manager's agent keeps: it is paused and resumed, in whole seconds. That agent does not say how its pooler is, nor where it leads; a pause of its has no name, so that whoever resumes ends it.
+/// A pooler that pgsql-cluster-manager's agent keeps: it is paused and resumed, in whole seconds. That agent does not say how its pooler
+/// is, nor where it leads; a pause of its has no name, so that whoever resumes ends it.
 /// </summary>
 internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer peer, Failover.FailoverClient agent, TimeProvider time)
 {
-    // Its proxy follows the key and reloads PgBouncer, and tells nobody when it has: clients that are let through before it would meet a server that is a primary no more.
+    // Its proxy follows the key and reloads PgBouncer, and tells nobody when it has: clients that are let through before it would meet a
+    // server that is a primary no more.
     private static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Whether that agent was there when ours was last asked for.</summary>
@@ -25,10 +27,13 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
         Keeper = pooler.Keeper.ToString(),
         IsPgcm = true,
         State = PoolerState.Active,
-        Evidence = "pgsql-cluster-manager's agent answers: Active, because it has no word for whether its pooler is paused, nor for where it leads",
+        Evidence =
+            "pgsql-cluster-manager's agent answers: Active, because it has no word for whether its pooler is paused, "
+                + "nor for where it leads",
     };
 
-    public async Task<PgCluster.PauseLease> PauseAsync(string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken)
+    public async Task<PgCluster.PauseLease> PauseAsync(
+        string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken)
     {
         var request = new PauseRequest { Timeout = Seconds(timeout), Expiry = Seconds(expiry) };
         try
@@ -45,7 +50,9 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
         }
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.DeadlineExceeded })
         {
-            throw new PgClusterException(Reason.PauseTimeout, $"pgsql-cluster-manager's agent did not have {pooler.Name} paused in {request.Timeout} s", e) { Target = pooler.Name };
+            throw new PgClusterException(
+                Reason.PauseTimeout, $"pgsql-cluster-manager's agent did not have {pooler.Name} paused in {request.Timeout} s",
+                e) { Target = pooler.Name };
         }
     }
 
@@ -62,6 +69,9 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
         return false;
     }
 
-    /// <summary>A time as that service takes it: whole seconds, never less than was asked for, and never 0, which means at once for a timeout and never for an expiry.</summary>
+    /// <summary>
+    /// A time as that service takes it: whole seconds, never less than was asked for, and never 0, which means at once for a timeout and
+    /// never for an expiry.
+    /// </summary>
     internal static int Seconds(TimeSpan time) => (int)Math.Clamp(Math.Ceiling(time.TotalSeconds), 1, int.MaxValue);
 }

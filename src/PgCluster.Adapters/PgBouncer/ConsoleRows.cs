@@ -21,36 +21,46 @@ internal static class ConsoleRows
         result.Number(row, "disabled") != 0))];
 
     /// <summary>SHOW SERVERS, without connections to other PgBouncers, which belong to no database.</summary>
-    public static List<PoolerServer> Servers(QueryResult result) => [.. Rows(result).Where(row => result.Text(row, "database") != NoDatabase).Select(row => new PoolerServer(
-        result.Text(row, "database") ?? "", result.Text(row, "addr") ?? "", result.Number(row, "port"), result.Text(row, "state") is "active" or "new", result.Text(row, "link") ?? ""))];
+    public static List<PoolerServer> Servers(QueryResult result) =>
+        [.. Rows(result).Where(row => result.Text(row, "database") != NoDatabase).Select(row => new PoolerServer(
+            result.Text(row, "database") ?? "", result.Text(row, "addr") ?? "", result.Number(row, "port"),
+            result.Text(row, "state") is "active" or "new", result.Text(row, "link") ?? ""))];
 
     /// <summary>SHOW CLIENTS: by what a server connection calls its client, the id that KILL_CLIENT takes.</summary>
     public static Dictionary<string, string> ClientIds(QueryResult clients) =>
-        Rows(clients).Where(row => clients.Text(row, "ptr") is { Length: > 0 }).ToDictionary(row => clients.Text(row, "ptr")!, row => clients.Text(row, "id") ?? "", StringComparer.Ordinal);
+        Rows(clients).Where(row => clients.Text(row, "ptr") is { Length: > 0 })
+            .ToDictionary(row => clients.Text(row, "ptr")!, row => clients.Text(row, "id") ?? "", StringComparer.Ordinal);
 
     /// <summary>
-    /// How many connections to the server it may open: a pool for each user of a database that there has been, up to the database's own limit. A database without a user yet counts as one with one.
+    /// How many connections to the server it may open: a pool for each user of a database that there has been, up to the database's own
+    /// limit. A database without a user yet counts as one with one.
     /// </summary>
     public static int MostServers(QueryResult databases, QueryResult pools)
     {
         var users = Rows(pools).CountBy(row => pools.Text(row, "database") ?? "").ToDictionary(StringComparer.Ordinal);
         return Rows(databases).Where(row => databases.Text(row, "name") != PoolerDatabase.ConsoleName).Sum(row =>
         {
-            var each = databases.Number(row, "pool_size") + databases.Number(row, "reserve_pool") + databases.Number(row, "reserve_pool_size");
+            var each = databases.Number(row, "pool_size") + databases.Number(row, "reserve_pool")
+                + databases.Number(row, "reserve_pool_size");
             var all = each * Math.Max(1, users.GetValueOrDefault(databases.Text(row, "name") ?? ""));
             return databases.Number(row, "max_connections") is > 0 and var limit ? Math.Min(all, limit) : all;
         });
     }
 
     /// <summary>The databases that a connection of SHOW SERVERS replicates from.</summary>
-    public static List<string> Replicating(QueryResult result) => [.. Rows(result).Where(row => result.Text(row, "replication") is not (null or "none")).Select(row => result.Text(row, "database") ?? "")];
+    public static List<string> Replicating(QueryResult result) =>
+    [
+        .. Rows(result).Where(row => result.Text(row, "replication") is not (null or "none"))
+            .Select(row => result.Text(row, "database") ?? "")
+    ];
 
     /// <summary>SHOW CONFIG.</summary>
     public static Dictionary<string, string> Settings(QueryResult config) =>
         Rows(config).ToDictionary(row => config.Text(row, "key") ?? "", row => config.Text(row, "value") ?? "", StringComparer.Ordinal);
 
     /// <summary>SHOW STATE: true under a pause of everything.</summary>
-    public static bool IsPaused(QueryResult state) => Rows(state).Any(row => state.Text(row, "key") is "paused" or "suspended" && state.Text(row, "value") == "yes");
+    public static bool IsPaused(QueryResult state) =>
+        Rows(state).Any(row => state.Text(row, "key") is "paused" or "suspended" && state.Text(row, "value") == "yes");
 
     /// <summary>
     /// False when a pause of everything is ruled out, because it closes idle and new server connections, or when a paused database
@@ -65,11 +75,16 @@ internal static class ConsoleRows
     {
         var served = Rows(pools).Where(row => pools.Text(row, "database") != PoolerDatabase.ConsoleName).ToArray();
         return new PoolerCounts(
-            served.Sum(row => pools.Number(row, "cl_active")), served.Sum(row => pools.Number(row, "cl_waiting")), served.Sum(row => pools.Number(row, "sv_active")),
+            served.Sum(row => pools.Number(row, "cl_active")), served.Sum(row => pools.Number(row, "cl_waiting")),
+            served.Sum(row => pools.Number(row, "sv_active")),
             setup.Setting("pool_mode"), setup.Version)
         {
             Settings = Settings(setup),
-            PoolModes = [.. served.Where(row => pools.Number(row, "cl_active") + pools.Number(row, "cl_waiting") > 0).Select(row => pools.Text(row, "pool_mode")).OfType<string>().Distinct()],
+            PoolModes =
+            [
+                .. served.Where(row => pools.Number(row, "cl_active") + pools.Number(row, "cl_waiting") > 0)
+                    .Select(row => pools.Text(row, "pool_mode")).OfType<string>().Distinct()
+            ],
         };
     }
 
@@ -88,7 +103,8 @@ internal static class ConsoleRows
             ClientTlsMode = setup.Settings.GetValueOrDefault("client_tls_sslmode"),
         };
 
-        double? Number(string key) => double.TryParse(setup.Setting(key), NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : null;
+        double? Number(string key) =>
+            double.TryParse(setup.Setting(key), NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : null;
     }
 
     private static IEnumerable<int> Rows(QueryResult result) => Enumerable.Range(0, result.RowCount);

@@ -33,8 +33,9 @@ internal static class ConsoleState
     }
 
     /// <summary>
-    /// Whether it shuts down, and only waits for its last clients. No command shows it, but a RESUME where nothing is paused is refused with the cause, and changes nothing. Not asked before 1.23, where there is no
-    /// such wait and RESUME would call a shutdown off. None of ours may be pausing meanwhile.
+    /// Whether it shuts down, and only waits for its last clients. No command shows it, but a RESUME where nothing is paused is refused
+    /// with the cause, and changes nothing. Not asked before 1.23, where there is no such wait and RESUME would call a shutdown off. None
+    /// of ours may be pausing meanwhile.
     /// </summary>
     public static async Task<bool> IsEndingAsync(WireConnection console, CancellationToken cancellationToken) =>
         WaitsForClients(console.Version)

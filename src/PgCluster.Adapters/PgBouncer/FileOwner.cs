@@ -18,7 +18,8 @@ internal static partial class FileOwner
         if ((owner, group) != Read(to) && ChangeOwner(to, owner, group) != 0 && !othersMayRead)
         {
             throw new IOException(
-                $"{from} belongs to user {owner} and group {group}, which its replacement cannot be given: {Marshal.GetLastPInvokeErrorMessage()}");
+                $"{from} belongs to user {owner} and group {group}, which its replacement cannot be given: "
+                    + $"{Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
 

@@ -64,7 +64,8 @@ internal sealed partial class PgBouncerConsole
         return new PoolerSight(ConsoleRows.Databases(answers[1]), counts)
         {
             // Before 1.19 the question is one that its log takes for a mistake: not without a sign.
-            IsPaused = (ConsoleState.IsTold(console) || (counts.ClientsWaiting > 0 && ConsoleRows.MayHideGlobalPause(answers[1], answers[2])))
+            IsPaused = (ConsoleState.IsTold(console)
+                || (counts.ClientsWaiting > 0 && ConsoleRows.MayHideGlobalPause(answers[1], answers[2])))
                 && await ConsoleState.IsPausedAsync(console, cancellationToken),
             SharesPort = SharesPort(setup.Settings),
             MostServers = ConsoleRows.MostServers(answers[1], answers[2]),
@@ -73,7 +74,8 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>Whether this console may be another process's the next time.</summary>
-    private bool SharesPort(IReadOnlyDictionary<string, string> settings) => !_address.IsSocket && settings.GetValueOrDefault("so_reuseport") is not (null or "0");
+    private bool SharesPort(IReadOnlyDictionary<string, string> settings) =>
+        !_address.IsSocket && settings.GetValueOrDefault("so_reuseport") is not (null or "0");
 
     private async Task<WireConnection> OpenAsync(CancellationToken cancellationToken)
     {
@@ -85,9 +87,11 @@ internal sealed partial class PgBouncerConsole
         }
         catch (IOException exception)
         {
-            // It listens no more, and what was connected before still is, or was until we let go of it. Before 1.25 it takes its socket's file away too.
+            // It listens no more, and what was connected before still is, or was until we let go of it. Before 1.25 it takes its socket's
+            // file away too.
             var error = (exception.InnerException as SocketException)?.SocketErrorCode;
-            _isEnding = (error == SocketError.ConnectionRefused || (error == SocketError.AddressNotAvailable && _address.IsSocket && ConsoleState.WaitsForClients(_version)))
+            _isEnding = (error == SocketError.ConnectionRefused
+                || (error == SocketError.AddressNotAvailable && _address.IsSocket && ConsoleState.WaitsForClients(_version)))
                 && (_isEnding || _wasLetGo || _kept is { IsOpen: true } || _ready is { AreOpen: true });
             throw;
         }
@@ -99,7 +103,8 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// A PgBouncer that shuts down waits for its last client, and takes a console for one. So everybody who keeps a connection to a console lets go of it at the same time, once a minute.
+    /// A PgBouncer that shuts down waits for its last client, and takes a console for one. So everybody who keeps a connection to a console
+    /// lets go of it at the same time, once a minute.
     /// </summary>
     private void OnMinute()
     {

@@ -7,9 +7,9 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <content>
 /// Its pauses.
 /// <para>
-/// A pause is made twice over. PAUSE of each database is what SHOW DATABASES shows, survives a RELOAD, and is not lifted by a RESUME somebody
-/// else sends; the global PAUSE after it covers databases that PgBouncer makes on demand or a RELOAD adds, and answers when every server
-/// connection is released. The order is not free: under a global pause PgBouncer refuses to pause a database.
+/// A pause is made twice over. PAUSE of each database is what SHOW DATABASES shows, survives a RELOAD, and is not lifted by a RESUME
+/// somebody else sends; the global PAUSE after it covers databases that PgBouncer makes on demand or a RELOAD adds, and answers when every
+/// server connection is released. The order is not free: under a global pause PgBouncer refuses to pause a database.
 /// </para>
 /// </content>
 internal sealed partial class PgBouncerConsole
@@ -131,7 +131,9 @@ internal sealed partial class PgBouncerConsole
             if (source.IsCancellationRequested)
             {
                 throw PauseTimeout(
-                    (cancellationToken.IsCancellationRequested ? "server connections were still in use" : "it was resumed meanwhile") + suffix, exception);
+                    (cancellationToken.IsCancellationRequested ? "server connections were still in use" : "it was resumed meanwhile")
+                        + suffix,
+                    exception);
             }
 
             throw Unreachable("PAUSE", exception, suffix);
@@ -155,7 +157,8 @@ internal sealed partial class PgBouncerConsole
     {
         lock (_sync)
         {
-            // Its call would never return: PgBouncer forgets whom it owes the answer. Not Cancel, which would go on with that call under our lock.
+            // Its call would never return: PgBouncer forgets whom it owes the answer. Not Cancel, which would go on with that call under
+            // our lock.
             _ = _pauseInFlight?.CancelAsync();
         }
 
@@ -165,7 +168,10 @@ internal sealed partial class PgBouncerConsole
     private static List<string> Served(IReadOnlyList<PoolerDatabase> databases) =>
         [.. databases.Where(database => !database.IsConsole).Select(database => database.Name)];
 
-    /// <summary>The connections of a pause, of somebody who may pause: those made ready before, or new ones, and then what is served is known anew too.</summary>
+    /// <summary>
+    /// The connections of a pause, of somebody who may pause: those made ready before, or new ones, and then what is served is known anew
+    /// too.
+    /// </summary>
     private async Task<PauseConnections> ConnectPauseAsync(CancellationToken cancellationToken)
     {
         if (Interlocked.Exchange(ref _ready, null) is { } ready)
@@ -181,7 +187,9 @@ internal sealed partial class PgBouncerConsole
         if (SharesPort((await ShowConfigAsync(cancellationToken)).Settings))
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, $"PgBouncer at {_address} may be one of several processes behind that port (so_reuseport), and a pause would reach any of them: {PoolerProbe.OwnSocket}")
+                Reason.InvalidConfiguration,
+                $"PgBouncer at {_address} may be one of several processes behind that port (so_reuseport), and a pause would reach any of "
+                    + $"them: {PoolerProbe.OwnSocket}")
             { Target = _address.ToString() };
         }
 
@@ -203,7 +211,8 @@ internal sealed partial class PgBouncerConsole
     /// Marks these databases as paused, without waiting for their server connections: the global PAUSE waits for all of them at once.
     /// The marks are sent in one write, so that all databases begin to queue together. Returns what is shown then.
     /// </summary>
-    private async Task<IReadOnlyList<PoolerDatabase>> PauseEachAsync(WireConnection each, IReadOnlyList<string> databases, CancellationToken cancellationToken)
+    private async Task<IReadOnlyList<PoolerDatabase>> PauseEachAsync(
+        WireConnection each, IReadOnlyList<string> databases, CancellationToken cancellationToken)
     {
         if (databases.Count == 0)
         {
@@ -220,10 +229,12 @@ internal sealed partial class PgBouncerConsole
         var answers = ReceiveAllAsync(each, databases.Count, reading.Token);
         try
         {
-            // One that has to wait gets no answer of its own when another of the same connection waits too, so what counts is what is shown.
+            // One that has to wait gets no answer of its own when another of the same connection waits too, so what counts is what is
+            // shown.
             while (true)
             {
-                // Answered and yet not marked: refused, because a global pause is in force (which the caller finds out), or the database is gone.
+                // Answered and yet not marked: refused, because a global pause is in force (which the caller finds out), or the database is
+                // gone.
                 var answered = answers.IsCompletedSuccessfully;
                 var shown = await ShowDatabasesAsync(cancellationToken);
                 if (answered || shown.All(database => database.Paused || !databases.Contains(database.Name)))
@@ -260,8 +271,8 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// An administrator's PAUSE is refused for one cause only, a pause in force. So what is proven is the right to pause; the wait is then for the
-    /// server connections, because whoever paused may be waiting still.
+    /// An administrator's PAUSE is refused for one cause only, a pause in force. So what is proven is the right to pause; the wait is then
+    /// for the server connections, because whoever paused may be waiting still.
     /// </summary>
     private async Task AcceptIfPausedAsync(ServerErrorException refusal, CancellationToken cancellationToken)
     {
@@ -354,7 +365,8 @@ internal sealed partial class PgBouncerConsole
             var paused = await UseAsync("SHOW DATABASES", FindPausedAsync, cancellationToken);
             var answers = await UseAsync(
                 "RESUME",
-                (connection, token) => connection.QueryAllAsync([.. paused.Select(name => ConsoleCommands.On("RESUME", name)), "RESUME"], token),
+                (connection, token) =>
+                    connection.QueryAllAsync([.. paused.Select(name => ConsoleCommands.On("RESUME", name)), "RESUME"], token),
                 cancellationToken);
             refusal = answers[^1].Error;
             var left = await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
@@ -403,7 +415,10 @@ internal sealed partial class PgBouncerConsole
         }
     }
 
-    /// <summary>Whether what is paused may be our doing, or a predecessor's: both pause each database too. A pause of everything alone is somebody else's.</summary>
+    /// <summary>
+    /// Whether what is paused may be our doing, or a predecessor's: both pause each database too. A pause of everything alone is somebody
+    /// else's.
+    /// </summary>
     private async Task<bool> IsOursAsync(CancellationToken cancellationToken)
     {
         if (_isPausedByUs)
@@ -416,8 +431,8 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// What may be under a pause of its own. A database made on demand vanishes from SHOW DATABASES when it is idle, its pause with it, and comes back
-    /// paused with its next client: so those with a pool and those we paused ourselves are resumed too, shown or not.
+    /// What may be under a pause of its own. A database made on demand vanishes from SHOW DATABASES when it is idle, its pause with it, and
+    /// comes back paused with its next client: so those with a pool and those we paused ourselves are resumed too, shown or not.
     /// </summary>
     private async Task<HashSet<string>> FindPausedAsync(WireConnection connection, CancellationToken cancellationToken)
     {
@@ -443,7 +458,10 @@ internal sealed partial class PgBouncerConsole
     }
 
     private PgClusterException PauseTimeout(string cause, Exception inner) =>
-        new(Reason.PauseTimeout, $"PgBouncer at {_address} did not reach the paused state in time: {cause}.", inner) { Target = _address.ToString() };
+        new(Reason.PauseTimeout, $"PgBouncer at {_address} did not reach the paused state in time: {cause}.", inner)
+        {
+            Target = _address.ToString()
+        };
 
     /// <summary>One connection to mark databases on, and one to wait on.</summary>
     private sealed record PauseConnections(WireConnection Each, WireConnection Global) : IAsyncDisposable

@@ -6,8 +6,8 @@ namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
 /// The admin console of a PgBouncer (1.18 or later) over one kept connection, opened on first use and again when it broke.
-/// A pause has two connections of its own, so that everything else can be asked, and the pause lifted, while it waits; <see cref="PreparePauseAsync"/> opens them in
-/// advance, for a pause that clients fail without.
+/// A pause has two connections of its own, so that everything else can be asked, and the pause lifted, while it waits;
+/// <see cref="PreparePauseAsync"/> opens them in advance, for a pause that clients fail without.
 /// <para>
 /// A token that ends during any other call than a pause throws <see cref="OperationCanceledException"/>.
 /// </para>
@@ -58,30 +58,33 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
 
     public async Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) =>
-        await AskAsync("SHOW CONFIG", static (result, connection) => new PoolerSetup(connection.Version, ConsoleRows.Settings(result)), cancellationToken);
+        await AskAsync(
+            "SHOW CONFIG", static (result, connection) => new PoolerSetup(connection.Version, ConsoleRows.Settings(result)),
+            cancellationToken);
 
     public async Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
         await AskAsync("SHOW SERVERS", static (result, _) => ConsoleRows.Servers(result), cancellationToken);
 
-    public async Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => await UseAsync(
-        "KILL_CLIENT",
-        async (console, token) =>
-        {
-            if (!PoolerSetup.IsAtLeast(console.Version, 1, 24))
+    public async Task<IReadOnlyList<PoolerServer>> KillClientsAsync(
+        IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => await UseAsync(
+            "KILL_CLIENT",
+            async (console, token) =>
             {
-                return servers;
-            }
+                if (!PoolerSetup.IsAtLeast(console.Version, 1, 24))
+                {
+                    return servers;
+                }
 
-            var clients = await console.QueryAsync("SHOW CLIENTS", token);
-            clients.ThrowIfError();
-            var ids = ConsoleRows.ClientIds(clients);
-            var found = servers.Where(server => ids.ContainsKey(server.Client)).ToArray();
+                var clients = await console.QueryAsync("SHOW CLIENTS", token);
+                clients.ThrowIfError();
+                var ids = ConsoleRows.ClientIds(clients);
+                var found = servers.Where(server => ids.ContainsKey(server.Client)).ToArray();
 
-            // One that has left by itself meanwhile is refused.
-            await console.QueryAllAsync([.. found.Select(server => "KILL_CLIENT " + ids[server.Client])], token);
-            return [.. servers.Except(found)];
-        },
-        cancellationToken);
+                // One that has left by itself meanwhile is refused.
+                await console.QueryAllAsync([.. found.Select(server => "KILL_CLIENT " + ids[server.Client])], token);
+                return [.. servers.Except(found)];
+            },
+            cancellationToken);
 
     public async Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken)
     {
@@ -96,7 +99,8 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
             var answers = await UseAsync(
                 "KILL",
                 (connection, token) => connection.QueryAllAsync(
-                    [.. databases.SelectMany(name => new[] { ConsoleCommands.On("KILL", name), ConsoleCommands.On("RESUME", name) })], token),
+                    [.. databases.SelectMany(name => new[] { ConsoleCommands.On("KILL", name), ConsoleCommands.On("RESUME", name) })],
+                    token),
                 cancellationToken);
             if (answers.FirstOrDefault(answer => answer.Error is not null)?.Error is { } error)
             {
@@ -146,7 +150,9 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
             },
             cancellationToken);
 
-    /// <summary>Runs on the kept connection. Everything asked there may be asked twice, so one that has died since its last use costs one retry.</summary>
+    /// <summary>
+    /// Runs on the kept connection. Everything asked there may be asked twice, so one that has died since its last use costs one retry.
+    /// </summary>
     private async Task<T> UseAsync<T>(
         string command, Func<WireConnection, CancellationToken, Task<T>> use, CancellationToken cancellationToken)
     {

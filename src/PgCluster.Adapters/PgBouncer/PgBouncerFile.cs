@@ -1,6 +1,9 @@
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>A configuration as PgBouncer reads it, with what it includes: its settings in order, and the first thing in it that PgBouncer would stop at.</summary>
+/// <summary>
+/// A configuration as PgBouncer reads it, with what it includes: its settings in order, and the first thing in it that PgBouncer would stop
+/// at.
+/// </summary>
 internal sealed class PgBouncerFile
 {
     public const string Include = "%include";
@@ -89,7 +92,9 @@ internal sealed class PgBouncerFile
     private void AddEntry(string text, string file, int line)
     {
         // A name that has other characters than these is quoted.
-        var end = text[0] is '\'' or '"' ? text.IndexOf(text[0], 1) + 1 : text.TakeWhile(c => char.IsAsciiLetterOrDigit(c) || "_.-*".Contains(c, StringComparison.Ordinal)).Count();
+        var end = text[0] is '\'' or '"'
+            ? text.IndexOf(text[0], 1) + 1
+            : text.TakeWhile(c => char.IsAsciiLetterOrDigit(c) || "_.-*".Contains(c, StringComparison.Ordinal)).Count();
         var value = text[end..].TrimStart();
         if (end == 0 || !value.StartsWith('='))
         {

@@ -16,8 +16,10 @@ internal static class PgBouncerFileCheck
 
     private static readonly string[] DatabaseParameters =
     [
-        "dbname", "host", "port", "user", "password", "auth_user", "auth_dbname", "auth_query", "client_encoding", "datestyle", "timezone", "application_name", "connect_query", "pool_mode",
-        "pool_size", "min_pool_size", "reserve_pool", "reserve_pool_size", "max_db_connections", "max_db_client_connections", "server_lifetime", "query_wait_timeout", "load_balance_hosts",
+        "dbname", "host", "port", "user", "password", "auth_user", "auth_dbname", "auth_query", "client_encoding", "datestyle", "timezone",
+        "application_name", "connect_query", "pool_mode",
+        "pool_size", "min_pool_size", "reserve_pool", "reserve_pool_size", "max_db_connections", "max_db_client_connections",
+        "server_lifetime", "query_wait_timeout", "load_balance_hosts",
     ];
 
     /// <summary>The first mistake, with file and line; null when there is none.</summary>
@@ -29,9 +31,11 @@ internal static class PgBouncerFileCheck
 
     private static string? MistakeIn(PgBouncerEntry entry, PrimaryAddress primary, PoolerSetup? running) => entry switch
     {
-        _ when entry.Value.Contains("{{", StringComparison.Ordinal) => $"{entry.Place}: variables are filled in in the template alone, not in what it includes: move {entry.Name} there",
+        _ when entry.Value.Contains("{{", StringComparison.Ordinal) =>
+            $"{entry.Place}: variables are filled in in the template alone, not in what it includes: move {entry.Name} there",
         _ when !Sections.Contains(entry.Section) => $"{entry.Place}: PgBouncer has no section [{entry.Section}]",
-        { Section: "pgbouncer" } when running is not null && !running.Settings.ContainsKey(entry.Name) => $"{entry.Place}: PgBouncer {running.Version} does not know {entry.Name}",
+        { Section: "pgbouncer" } when running is not null && !running.Settings.ContainsKey(entry.Name) =>
+            $"{entry.Place}: PgBouncer {running.Version} does not know {entry.Name}",
         { Section: "databases" } => MistakeInDatabase(entry, primary, running),
         _ => null,
     };
@@ -45,18 +49,23 @@ internal static class PgBouncerFileCheck
 
         if (parameters.FirstOrDefault(p => p.Value.Contains('\t', StringComparison.Ordinal)) is { Key: not null } tab)
         {
-            return $"{entry.Place}: there is a TAB in {tab.Key} of database {entry.Name}, and PgBouncer separates parameters at blanks only";
+            return $"{entry.Place}: there is a TAB in {tab.Key} of database {entry.Name}, and PgBouncer separates parameters "
+                + $"at blanks only";
         }
 
-        if (running?.IsAtLeast(1, UnknownMinor) == false && parameters.FirstOrDefault(p => !DatabaseParameters.Contains(p.Key)) is { Key: { } unknown })
+        if (running?.IsAtLeast(1, UnknownMinor) == false
+            && parameters.FirstOrDefault(p => !DatabaseParameters.Contains(p.Key)) is { Key: { } unknown })
         {
             return $"{entry.Place}: PgBouncer does not know {unknown} of database {entry.Name}";
         }
 
         var host = parameters.LastOrDefault(p => p.Key == "host").Value ?? "a Unix socket";
-        var port = parameters.LastOrDefault(p => p.Key == "port").Value is { } text ? int.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number : 0 : DefaultPort;
+        var port = parameters.LastOrDefault(p => p.Key == "port").Value is { } text
+            ? int.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number : 0
+            : DefaultPort;
         return port == primary.Port && string.Equals(host, primary.Host, StringComparison.OrdinalIgnoreCase) ? null : string.Create(
             CultureInfo.InvariantCulture,
-            $"{entry.Place}: database {entry.Name} would lead to {host}, port {port}, when {primary.ToHostAndPort()} is the primary: write host={{{{.Host}}}} port={{{{.Port}}}}, and give one that is to lead elsewhere a PgBouncer of its own");
+            $"{entry.Place}: database {entry.Name} would lead to {host}, port {port}, when {primary.ToHostAndPort()} is the primary: "
+                + $"write host={{{{.Host}}}} port={{{{.Port}}}}, and give one that is to lead elsewhere a PgBouncer of its own");
     }
 }

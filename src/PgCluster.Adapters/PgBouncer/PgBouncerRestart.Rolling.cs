@@ -5,8 +5,8 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <content>
-/// The restart of a PgBouncer that has no -R: it leaves new clients to the other processes on its port, ends when its own have left, and is started again. PgBouncer cannot call that off,
-/// so it goes on when the caller has stopped waiting.
+/// The restart of a PgBouncer that has no -R: it leaves new clients to the other processes on its port, ends when its own have left, and is
+/// started again. PgBouncer cannot call that off, so it goes on when the caller has stopped waiting.
 /// </content>
 internal sealed partial class PgBouncerRestart
 {
@@ -14,7 +14,9 @@ internal sealed partial class PgBouncerRestart
 
     private Rolling? _rolling;
 
-    /// <summary>Stops the process from taking clients, unless that was done already. No pause may meet it, and no other call of this.</summary>
+    /// <summary>
+    /// Stops the process from taking clients, unless that was done already. No pause may meet it, and no other call of this.
+    /// </summary>
     /// <exception cref="PgClusterException">As <see cref="PlanAsync"/>.</exception>
     public async Task<Rolling> BeginRollingAsync()
     {
@@ -52,7 +54,9 @@ internal sealed partial class PgBouncerRestart
     /// <param name="patience">How long clients have to leave.</param>
     /// <param name="mayDrop">Whether those that stay longer are dropped, each after its transaction.</param>
     /// <param name="cancellationToken">Ends the wait, not the restart.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.StepTimeout"/>: clients are still there; <see cref="Reason.NeedsOperator"/>: the new process does not answer.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.StepTimeout"/>: clients are still there; <see cref="Reason.NeedsOperator"/>: the new process does not answer.
+    /// </exception>
     public async Task<PoolerRestart> WaitAsync(Rolling rolling, TimeSpan patience, bool mayDrop, CancellationToken cancellationToken)
     {
         try
@@ -66,21 +70,32 @@ internal sealed partial class PgBouncerRestart
         }
         catch (TimeoutException)
         {
-            var remedy = rolling.Drop.Task.IsCompleted ? "End their transactions and sessions" : "Let the applications connect anew, or repeat this with -Force, which drops each after its transaction";
-            throw new PgClusterException(Reason.StepTimeout, $"PgBouncer of {pooler} takes no new clients, and is started again when its last ones have left. {remedy}.") { Target = pooler };
+            var remedy = rolling.Drop.Task.IsCompleted
+                ? "End their transactions and sessions"
+                : "Let the applications connect anew, or repeat this with -Force, which drops each after its transaction";
+            throw new PgClusterException(
+                Reason.StepTimeout,
+                $"PgBouncer of {pooler} takes no new clients, and is started again when its last ones have left. {remedy}.")
+                {
+                    Target = pooler
+                };
         }
     }
 
-    private PoolerRestart DescribeRolling(PoolerSnapshot look, PoolerProcess process) => Describe(look, process) with { Rolling = true, Dropped = 0, LosePrepared = 0 };
+    private PoolerRestart DescribeRolling(PoolerSnapshot look, PoolerProcess process) =>
+        Describe(look, process) with { Rolling = true, Dropped = 0, LosePrepared = 0 };
 
-    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindRollingAsync(WireConnection console, CancellationToken cancellationToken)
+    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindRollingAsync(
+        WireConnection console, CancellationToken cancellationToken)
     {
         var (look, process) = await FindAsync(console, mayDrop: true, cancellationToken);
-        var isShared = address.IsSocket && SocketOwners.SharesPort(process.Pid, int.Parse(look.Setting("listen_port"), CultureInfo.InvariantCulture));
+        var isShared = address.IsSocket
+            && SocketOwners.SharesPort(process.Pid, int.Parse(look.Setting("listen_port"), CultureInfo.InvariantCulture));
         return PoolerRestartRule.ObjectionToRolling(pooler, look.Version, isShared) is { } objection ? throw objection : (look, process);
     }
 
-    private async Task<PoolerRestart> RollAsync(WireConnection console, PoolerSnapshot before, PoolerProcess old, ProcessIdentity process, Task drop)
+    private async Task<PoolerRestart> RollAsync(
+        WireConnection console, PoolerSnapshot before, PoolerProcess old, ProcessIdentity process, Task drop)
     {
         await using var disposal = console;
         var mark = Guid.NewGuid().ToString("n");

@@ -8,18 +8,21 @@ using OsProcess = System.Diagnostics.Process;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// Restarts a PgBouncer of this host under its clients, by its own option -R: the new process asks the old one to stand still (SUSPEND), gets its sockets (SHOW FDS), ends it (SHUTDOWN) and goes on. What is started is
-/// what runs, read from the host: nobody can ask for another program.
+/// Restarts a PgBouncer of this host under its clients, by its own option -R: the new process asks the old one to stand still (SUSPEND),
+/// gets its sockets (SHOW FDS), ends it (SHUTDOWN) and goes on. What is started is what runs, read from the host: nobody can ask for
+/// another program.
 /// <para>
-/// PgBouncer leaves its clients standing when the new process dies in between, and after suspend_timeout drops those it still waits for. So a connection to the old process is kept all the way, and until the old one
-/// has ended everything can be taken back: the new one is ended, and the old one let go on, before PgBouncer drops anybody.
+/// PgBouncer leaves its clients standing when the new process dies in between, and after suspend_timeout drops those it still waits for. So
+/// a connection to the old process is kept all the way, and until the old one has ended everything can be taken back: the new one is ended,
+/// and the old one let go on, before PgBouncer drops anybody.
 /// </para>
 /// </summary>
 /// <param name="address">Its console.</param>
 /// <param name="user">A user of its admin_users.</param>
 /// <param name="password">Returns the user's password for each login; it may be empty.</param>
 /// <param name="time">Clock of waits and budgets.</param>
-internal sealed partial class PgBouncerRestart(string cluster, string pooler, PgBouncerAddress address, string user, Func<string> password, TimeProvider time)
+internal sealed partial class PgBouncerRestart(
+    string cluster, string pooler, PgBouncerAddress address, string user, Func<string> password, TimeProvider time)
 {
     /// <summary>Marks the new process, in its environment.</summary>
     internal const string Marker = "PGCLUSTER_SUCCESSOR";
@@ -31,13 +34,14 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(2);
 
     // Of the service manager of the old process, which the new one has none of; with the first of them PgBouncer refuses -R.
-    private static readonly string[] NotInherited = ["LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "INVOCATION_ID"];
+    private static readonly string[] NotInherited =
+        ["LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "INVOCATION_ID"];
 
     /// <summary>What would be restarted, and what would become of its clients. Changes nothing.</summary>
     /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
     /// <exception cref="PgClusterException">
-    /// It cannot be restarted like that: <see cref="Reason.PreflightFailed"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>, <see cref="Reason.NotSupportedHere"/>;
-    /// <see cref="Reason.PoolerUnreachable"/>.
+    /// It cannot be restarted like that: <see cref="Reason.PreflightFailed"/>, <see cref="Reason.AccessDenied"/>,
+    /// <see cref="Reason.MissingProgram"/>, <see cref="Reason.NotSupportedHere"/>; <see cref="Reason.PoolerUnreachable"/>.
     /// </exception>
     public async Task<PoolerRestart> PlanAsync(bool mayDrop, CancellationToken cancellationToken)
     {
@@ -48,12 +52,16 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
 
         await using var console = await OpenAsync(cancellationToken);
         var takesOver = await HasTakeoverAsync(console, cancellationToken);
-        var (look, process) = await (takesOver ? FindAsync(console, mayDrop, cancellationToken) : FindRollingAsync(console, cancellationToken));
+        var (look, process) = await (takesOver
+            ? FindAsync(console, mayDrop, cancellationToken)
+            : FindRollingAsync(console, cancellationToken));
         return takesOver ? Describe(look, process) : DescribeRolling(look, process);
     }
 
     /// <summary>Waits until nobody waits for a connection to a server, at most a few seconds: who does would be dropped.</summary>
-    /// <exception cref="PgClusterException">As <see cref="PlanAsync"/>; also <see cref="Reason.PreflightFailed"/> when somebody always waits.</exception>
+    /// <exception cref="PgClusterException">
+    /// As <see cref="PlanAsync"/>; also <see cref="Reason.PreflightFailed"/> when somebody always waits.
+    /// </exception>
     public async Task WaitUntilCalmAsync(bool mayDrop, CancellationToken cancellationToken)
     {
         await using var console = await OpenAsync(cancellationToken);
@@ -72,7 +80,8 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     /// <summary>Restarts it. Ends within half a minute, one way or the other.</summary>
     /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
     /// <exception cref="PgClusterException">
-    /// As <see cref="PlanAsync"/>; <see cref="Reason.RolledBack"/>: the new process did not come to it, and the old one goes on; <see cref="Reason.NeedsOperator"/>: the old one has ended, and the new one does not answer.
+    /// As <see cref="PlanAsync"/>; <see cref="Reason.RolledBack"/>: the new process did not come to it, and the old one goes on;
+    /// <see cref="Reason.NeedsOperator"/>: the old one has ended, and the new one does not answer.
     /// </exception>
     public async Task<PoolerRestart> RunAsync(bool mayDrop)
     {
@@ -87,7 +96,8 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         {
             throw new PgClusterException(Reason.RolledBack, string.Create(
                 CultureInfo.InvariantCulture,
-                $"The new PgBouncer of {pooler}, {old.Program}, did not take over, and the old one (process {old.Pid}) goes on with all its clients. The new one said: {said.Read()}")) { Target = pooler };
+                $"The new PgBouncer of {pooler}, {old.Program}, did not take over, and the old one (process {old.Pid}) goes on with all "
+                    + $"its clients. The new one said: {said.Read()}")) { Target = pooler };
         }
 
         return await ReportAsync(Describe(before, old), before, mark, said, began);
@@ -112,7 +122,11 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         {
             throw new PgClusterException(
                 Reason.NeedsOperator,
-                string.Create(CultureInfo.InvariantCulture, $"The old PgBouncer of {pooler} (process {plan.OldPid}) has ended, and the new one does not answer at {address}: start it by its service. It said: {said.Read()}"), e)
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"The old PgBouncer of {pooler} (process {plan.OldPid}) has ended, and the new one does not answer at {address}: "
+                        + $"start it by its service. It said: {said.Read()}"),
+                e)
             { Target = pooler };
         }
     }
@@ -134,7 +148,8 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     private static ProgramCommand Successor(PoolerProcess old, string mark)
     {
         var its = PoolerProcesses.EnvironmentOf(old.Pid);
-        var environment = Environment.GetEnvironmentVariables().Cast<DictionaryEntry>().Select(entry => (string)entry.Key).Concat(NotInherited).Distinct(StringComparer.Ordinal)
+        var environment = Environment.GetEnvironmentVariables().Cast<DictionaryEntry>().Select(entry => (string)entry.Key)
+            .Concat(NotInherited).Distinct(StringComparer.Ordinal)
             .ToDictionary(name => name, _ => (string?)null, StringComparer.Ordinal);
         foreach (var (name, value) in its.Where(variable => !NotInherited.Contains(variable.Key)))
         {
@@ -144,7 +159,9 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         environment[Marker] = mark;
         return new ProgramCommand(old.Program, PgBouncerArguments.ForSuccessor(old.Arguments))
         {
-            Account = old.UserId == OsAccount.CurrentUserId ? null : OsAccount.ToActAs(string.Create(CultureInfo.InvariantCulture, $"/proc/{old.Pid}")),
+            Account = old.UserId == OsAccount.CurrentUserId
+                ? null
+                : OsAccount.ToActAs(string.Create(CultureInfo.InvariantCulture, $"/proc/{old.Pid}")),
             WorkingDirectory = ProcessStat.ReadWorkingDirectory(old.Pid),
             Environment = environment,
             Niceness = Math.Max(0, (ProcessStat.Read(old.Pid)?.Niceness ?? 0) - (ProcessStat.Read(Environment.ProcessId)?.Niceness ?? 0)),
@@ -154,17 +171,23 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     /// <summary>The new process: the one that was started, or the one it has become in the background.</summary>
     private static List<ProcessIdentity> Marked(string mark)
     {
-        // On its way into the background it may be between two processes: the one that was listed has ended when it is looked at, and the next one was not there yet.
+        // On its way into the background it may be between two processes: the one that was listed has ended when it is looked at, and the
+        // next one was not there yet.
         return Look() is { Count: > 0 } found ? found : Look();
 
-        List<ProcessIdentity> Look() => [.. ProcessStat.AllPids().Where(pid => ProcessStat.HasEnvironment(pid, Marker, mark)).Select(ProcessIdentity.Find).OfType<ProcessIdentity>()];
+        List<ProcessIdentity> Look() =>
+        [
+            .. ProcessStat.AllPids().Where(pid => ProcessStat.HasEnvironment(pid, Marker, mark)).Select(ProcessIdentity.Find)
+                .OfType<ProcessIdentity>()
+        ];
     }
 
     private async Task<WireConnection> OpenAsync(CancellationToken cancellationToken)
     {
         if (!OperatingSystem.IsLinux())
         {
-            throw new PgClusterException(Reason.NotSupportedHere, "PgBouncer hands its connections over on Linux only.") { Target = pooler };
+            throw new PgClusterException(
+                Reason.NotSupportedHere, "PgBouncer hands its connections over on Linux only.") { Target = pooler };
         }
 
         try
@@ -183,8 +206,11 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         var (_, process) = await FindAsync(console, mayDrop: true, cancellationToken);
         try
         {
-            var said = await ProgramRunner.RunCheckedAsync(Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietBudget, time, cancellationToken);
-            return PoolerRestartRule.HasTakeover(console.Version, said.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).FirstOrDefault(word => char.IsAsciiDigit(word[0]), ""));
+            var said = await ProgramRunner.RunCheckedAsync(
+                Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietBudget, time, cancellationToken);
+            return PoolerRestartRule.HasTakeover(
+                console.Version,
+                said.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).FirstOrDefault(word => char.IsAsciiDigit(word[0]), ""));
         }
         catch (PgClusterException) when (PoolerRestartRule.HasTakeover(console.Version))
         {
@@ -193,7 +219,8 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         }
     }
 
-    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindAsync(WireConnection console, bool mayDrop, CancellationToken cancellationToken)
+    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindAsync(
+        WireConnection console, bool mayDrop, CancellationToken cancellationToken)
     {
         try
         {
@@ -206,7 +233,12 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
             var process = FindProcess(console, look);
             return PoolerRestartRule.ObjectionOf(pooler, look, process, PoolerProcesses.Keeper) is { } other ? throw other
                 : File.Exists(process.Program) ? (look, process)
-                : throw new PgClusterException(Reason.MissingProgram, $"PgBouncer of {pooler} was started from {process.Program}, which is not there any more: install it again.") { Target = pooler };
+                : throw new PgClusterException(
+                    Reason.MissingProgram,
+                    $"PgBouncer of {pooler} was started from {process.Program}, which is not there any more: install it again.")
+                    {
+                        Target = pooler
+                    };
         }
         catch (Exception e) when (e is IOException or ServerErrorException)
         {
@@ -214,7 +246,10 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         }
     }
 
-    /// <summary>The process that listens where a new one asks for its connections; over TCP also the one that this console is spoken to with, because a host elsewhere may have the same directory.</summary>
+    /// <summary>
+    /// The process that listens where a new one asks for its connections; over TCP also the one that this console is spoken to with,
+    /// because a host elsewhere may have the same directory.
+    /// </summary>
     private PoolerProcess FindProcess(WireConnection console, PoolerSnapshot look)
     {
         var path = look.SocketPath;
@@ -223,7 +258,8 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"PgBouncer of {pooler} does not run where its keeper does: only a keeper on the same host, and in the same container, can start another in its place.") { Target = pooler };
+                $"PgBouncer of {pooler} does not run where its keeper does: only a keeper on the same host, and in the same container, "
+                    + $"can start another in its place.") { Target = pooler };
         }
 
         var pid = SocketOwners.Find(listening);
@@ -231,11 +267,17 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         {
             throw new PgClusterException(Reason.AccessDenied, string.Create(
                 CultureInfo.InvariantCulture,
-                $"PgBouncer of {pooler} belongs to another user than its keeper (id {OsAccount.CurrentUserId}), or was started by root and became that user: run both under one user, or restart it by its service.")) { Target = pooler };
+                $"PgBouncer of {pooler} belongs to another user than its keeper (id {OsAccount.CurrentUserId}), or was started by root and "
+                    + $"became that user: run both under one user, or restart it by its service.")) { Target = pooler };
         }
 
         return console.Ends is { } mine && SocketOwners.FindEnd(mine.Server, mine.Client) is { } end && !SocketOwners.Has(pid, end)
-            ? throw new PgClusterException(Reason.PreflightFailed, $"The PgBouncer that listens at {path} is not the one at {address}: give each of them a unix_socket_dir of its own.") { Target = pooler }
+            ? throw new PgClusterException(
+                Reason.PreflightFailed,
+                $"The PgBouncer that listens at {path} is not the one at {address}: give each of them a unix_socket_dir of its own.")
+                {
+                    Target = pooler
+                }
             : PoolerProcesses.Read(pid);
     }
 
@@ -243,7 +285,10 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     private async Task<bool> IsTakenOverAsync(WireConnection console, OsProcess child, string mark, PoolerSnapshot look)
     {
         // PgBouncer drops who keeps it from handing over after suspend_timeout.
-        var suspend = double.TryParse(look.Setting("suspend_timeout"), NumberStyles.Float, CultureInfo.InvariantCulture, out var seconds) && seconds > 0 ? TimeSpan.FromSeconds(seconds / 2) : SwitchBudget;
+        var suspend = double.TryParse(look.Setting("suspend_timeout"), NumberStyles.Float, CultureInfo.InvariantCulture, out var seconds)
+            && seconds > 0
+            ? TimeSpan.FromSeconds(seconds / 2)
+            : SwitchBudget;
         var limit = suspend < SwitchBudget ? suspend : SwitchBudget;
         var began = time.GetTimestamp();
         while (time.GetElapsedTime(began) < limit)
@@ -265,7 +310,9 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         return false;
     }
 
-    /// <summary>Lets the old process go on without the new one. True when the old one has ended all the same, and the new one goes on.</summary>
+    /// <summary>
+    /// Lets the old process go on without the new one. True when the old one has ended all the same, and the new one goes on.
+    /// </summary>
     private async Task<bool> TakeBackAsync(WireConnection console, string mark)
     {
         var started = Marked(mark);
@@ -318,7 +365,10 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         }
     }
 
-    /// <summary>The new process, once it answers. It reads its file once more: what was written between its first look and the end of the old one was a RELOAD of the old one.</summary>
+    /// <summary>
+    /// The new process, once it answers. It reads its file once more: what was written between its first look and the end of the old one
+    /// was a RELOAD of the old one.
+    /// </summary>
     private async Task<(PoolerSnapshot Look, int Pid)> MeetAsync(PoolerSnapshot before, string mark)
     {
         using var budget = new CancellationTokenSource(AnswerBudget, time);
@@ -330,7 +380,8 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
             {
                 try
                 {
-                    await using var console = await WireConnection.OpenAsync(address, user, password(), PoolerDatabase.ConsoleName, budget.Token);
+                    await using var console = await WireConnection.OpenAsync(
+                        address, user, password(), PoolerDatabase.ConsoleName, budget.Token);
                     await console.QueryAsync("RELOAD", budget.Token);
                     return (await PoolerSnapshots.ReadAsync(console, budget.Token), pid);
                 }
@@ -358,13 +409,18 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     };
 
     private PgClusterException Unreachable(Exception exception) =>
-        exception as PgClusterException ?? new PgClusterException(Reason.PoolerUnreachable, $"PgBouncer at {address} does not answer: {exception.Message}.", exception) { Target = pooler };
+        exception as PgClusterException
+        ?? new PgClusterException(
+            Reason.PoolerUnreachable, $"PgBouncer at {address} does not answer: {exception.Message}.", exception) { Target = pooler };
 
     /// <summary>What a new process says from now on: at its output, or else in the log file of its configuration.</summary>
     private sealed record SuccessorLog(string Output, string Own)
     {
         private readonly (long Output, long Own) _before = (LogTail.Length(Output), LogTail.Length(Own));
 
-        public string Read() => LogTail.Length(Output) > _before.Output || Own.Length == 0 ? LogTail.Read(Output, _before.Output) : LogTail.Read(Own, _before.Own);
+        public string Read() =>
+            LogTail.Length(Output) > _before.Output || Own.Length == 0
+                ? LogTail.Read(Output, _before.Output)
+                : LogTail.Read(Own, _before.Own);
     }
 }

@@ -26,8 +26,10 @@ internal static class PoolerProcesses
     }
 
     /// <summary>The environment it was started with.</summary>
-    internal static Dictionary<string, string> EnvironmentOf(int pid) => Words(pid, "environ").Select(word => word.Split('=', 2)).Where(pair => pair.Length == 2)
-        .GroupBy(pair => pair[0], StringComparer.Ordinal).ToDictionary(same => same.Key, same => same.First()[1], StringComparer.Ordinal);
+    internal static Dictionary<string, string> EnvironmentOf(int pid) =>
+        Words(pid, "environ").Select(word => word.Split('=', 2)).Where(pair => pair.Length == 2)
+            .GroupBy(pair => pair[0], StringComparer.Ordinal)
+            .ToDictionary(same => same.Key, same => same.First()[1], StringComparer.Ordinal);
 
     /// <summary>The file of a program that may have been replaced since it was started.</summary>
     internal static string ProgramOf(string link) => link.EndsWith(Deleted, StringComparison.Ordinal) ? link[..^Deleted.Length] : link;
@@ -39,7 +41,8 @@ internal static class PoolerProcesses
         var unit = controlGroups.Split('\n')
             .Where(line => line.StartsWith("0::", StringComparison.Ordinal) || line.Contains(":name=systemd:", StringComparison.Ordinal))
             .SelectMany(line => line.Split('/'))
-            .LastOrDefault(part => part.EndsWith(".service", StringComparison.Ordinal) || part.EndsWith(".scope", StringComparison.Ordinal));
+            .LastOrDefault(
+                part => part.EndsWith(".service", StringComparison.Ordinal) || part.EndsWith(".scope", StringComparison.Ordinal));
         return unit?.EndsWith(".service", StringComparison.Ordinal) == true ? unit : "";
     }
 
@@ -47,13 +50,23 @@ internal static class PoolerProcesses
     internal static long OpenFilesOf(string limits, bool hard)
     {
         const string Name = "Max open files";
-        var fields = limits.Split('\n').FirstOrDefault(line => line.StartsWith(Name, StringComparison.Ordinal))?[Name.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries);
-        return fields is null ? 0 : long.TryParse(fields[hard ? 1 : 0], CultureInfo.InvariantCulture, out var files) ? files : long.MaxValue;
+        var fields = limits.Split('\n').FirstOrDefault(line => line.StartsWith(Name, StringComparison.Ordinal))?[Name.Length..]
+            .Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        return fields is null ? 0
+            : long.TryParse(fields[hard ? 1 : 0], CultureInfo.InvariantCulture, out var files) ? files
+            : long.MaxValue;
     }
 
-    /// <summary>The file that standard error goes to; empty for a terminal, a pipe or what has been deleted. /dev/shm holds files like any other folder.</summary>
+    /// <summary>
+    /// The file that standard error goes to; empty for a terminal, a pipe or what has been deleted. /dev/shm holds files like any other
+    /// folder.
+    /// </summary>
     internal static string ErrorFileOf(string? link) =>
-        link is not null && File.Exists(link) && (!link.StartsWith("/dev/", StringComparison.Ordinal) || link == "/dev/null" || link.StartsWith("/dev/shm/", StringComparison.Ordinal)) ? link : "";
+        link is not null && File.Exists(link)
+            && (!link.StartsWith("/dev/", StringComparison.Ordinal) || link == "/dev/null"
+                || link.StartsWith("/dev/shm/", StringComparison.Ordinal))
+            ? link
+            : "";
 
     private static string[] Words(int pid, string file) => TextOf(pid, file).Split('\0')[..^1];
 

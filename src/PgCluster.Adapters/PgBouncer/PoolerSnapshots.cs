@@ -19,7 +19,8 @@ internal static class PoolerSnapshots
         }
 
         var (clients, servers) = (answers[2], answers[3]);
-        var underTls = Rows(servers).Where(row => IsTls(servers, row)).Select(row => servers.Text(row, "ptr") ?? "").ToHashSet(StringComparer.Ordinal);
+        var underTls = Rows(servers).Where(row => IsTls(servers, row)).Select(row => servers.Text(row, "ptr") ?? "")
+            .ToHashSet(StringComparer.Ordinal);
         var served = Rows(clients).Where(row => clients.Text(row, "database") != PoolerDatabase.ConsoleName).ToArray();
         return new PoolerSnapshot
         {
@@ -27,8 +28,13 @@ internal static class PoolerSnapshots
             Settings = ConsoleRows.Settings(answers[0]),
             Databases = ConsoleRows.Databases(answers[1]),
             IsPaused = await ConsoleState.IsPausedAsync(console, cancellationToken),
-            Clients = [.. served.Select(row => $"{clients.Text(row, "addr")}:{clients.Text(row, "port")}:{clients.Text(row, "remote_pid")}")],
-            Servers = [.. Rows(servers).Select(row => $"{servers.Text(row, "local_addr")}:{servers.Text(row, "local_port")}:{servers.Text(row, "remote_pid")}")],
+            Clients =
+                [.. served.Select(row => $"{clients.Text(row, "addr")}:{clients.Text(row, "port")}:{clients.Text(row, "remote_pid")}")],
+            Servers =
+            [
+                .. Rows(servers)
+                    .Select(row => $"{servers.Text(row, "local_addr")}:{servers.Text(row, "local_port")}:{servers.Text(row, "remote_pid")}")
+            ],
             Waiting = served.Count(row => clients.Text(row, "state")?.StartsWith("waiting", StringComparison.Ordinal) ?? false),
             Dropped = served.Count(row => IsTls(clients, row) || underTls.Contains(clients.Text(row, "link") ?? "")),
             WithPrepared = served.Count(row => clients.Number(row, "prepared_statements") > 0),

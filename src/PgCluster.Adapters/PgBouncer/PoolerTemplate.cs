@@ -7,8 +7,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// PgBouncer's configuration file as made from a template, with the variables <c>{{.Host}}</c>, <c>{{.Port}}</c> and <c>{{.Database}}</c>. The
-/// file is replaced in one step, so that a PgBouncer that reads it at any moment reads all of the old or all of the new one.
+/// PgBouncer's configuration file as made from a template, with the variables <c>{{.Host}}</c>, <c>{{.Port}}</c> and <c>{{.Database}}</c>.
+/// The file is replaced in one step, so that a PgBouncer that reads it at any moment reads all of the old or all of the new one.
 /// </summary>
 internal sealed class PoolerTemplate : IPoolerConfig
 {
@@ -59,7 +59,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
     {
         var text = Fill(template, target);
         var file = PgBouncerFile.Read(text, _templateFile);
-        if (file.IsComplete && file.Entries.LastOrDefault(entry => entry is { Section: "pgbouncer", Name: RequiredSetting })?.Value.Split([',', ' ', '\t']).Contains(RequiredParameter) != true)
+        if (file.IsComplete
+            && file.Entries.LastOrDefault(entry => entry is { Section: "pgbouncer", Name: RequiredSetting })?.Value.Split([',', ' ', '\t'])
+                .Contains(RequiredParameter) != true)
         {
             // Drivers send it at login, and PgBouncer turns away whoever sends a parameter that it neither tracks nor ignores.
             throw Invalid($"the PgBouncer template {_templateFile} needs {RequiredSetting} with {RequiredParameter} in it", _templateFile);
@@ -78,7 +80,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
             var path = file.LinkTarget is null ? file.FullName : file.ResolveLinkTarget(returnFinalTarget: true)!.FullName;
             if (path != file.FullName && OsAccount.ToActAs(file.DirectoryName!) is { } user && OsAccount.OwnerOf(path) != user.UserId)
             {
-                throw new IOException($"it is a link of user {user.UserId} to a file of somebody else, which root does not replace; if {path} is meant, name it in poolers.config_file");
+                throw new IOException(
+                    $"it is a link of user {user.UserId} to a file of somebody else, which root does not replace; if {path} is meant, "
+                        + $"name it in poolers.config_file");
             }
 
             var bytes = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false).GetBytes(text);
@@ -116,7 +120,8 @@ internal sealed class PoolerTemplate : IPoolerConfig
         }
     }
 
-    public async Task<string?> MistakeAsync(IReadOnlyCollection<PrimaryAddress> primaries, PoolerSetup? running, CancellationToken cancellationToken)
+    public async Task<string?> MistakeAsync(
+        IReadOnlyCollection<PrimaryAddress> primaries, PoolerSetup? running, CancellationToken cancellationToken)
     {
         try
         {
@@ -126,8 +131,11 @@ internal sealed class PoolerTemplate : IPoolerConfig
                 return null;
             }
 
-            var found = primaries.Select(primary => PgBouncerFileCheck.MistakeIn(Render(template, new(primary)).File, primary, running)).FirstOrDefault(mistake => mistake is not null);
-            _sound = found is null && !template.Contains(PgBouncerFile.Include, StringComparison.Ordinal) ? (template, primaries, running) : null;
+            var found = primaries.Select(primary => PgBouncerFileCheck.MistakeIn(Render(template, new(primary)).File, primary, running))
+                .FirstOrDefault(mistake => mistake is not null);
+            _sound = found is null && !template.Contains(PgBouncerFile.Include, StringComparison.Ordinal)
+                ? (template, primaries, running)
+                : null;
             return found;
         }
         catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
@@ -168,7 +176,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
                 if (!OperatingSystem.IsWindows())
                 {
                     // By the descriptor: whoever owns the directory can put a link in the place of the name.
-                    var mode = File.Exists(path) ? File.GetUnixFileMode(path) & ~(UnixFileMode.SetUser | UnixFileMode.SetGroup) : DefaultMode;
+                    var mode = File.Exists(path)
+                        ? File.GetUnixFileMode(path) & ~(UnixFileMode.SetUser | UnixFileMode.SetGroup)
+                        : DefaultMode;
                     if (OperatingSystem.IsLinux() && File.Exists(path))
                     {
                         FileOwner.Copy(path, Posix.PathOf(stream), othersMayRead: mode.HasFlag(UnixFileMode.OtherRead));
@@ -217,19 +227,23 @@ internal sealed class PoolerTemplate : IPoolerConfig
         {
             ".Host" => target.Address.Host,
             ".Port" => target.Address.Port.ToString(CultureInfo.InvariantCulture),
-            ".Database" => target.Database ?? _database ?? throw InvalidLine(template, at, "{{.Database}} is used and no database is configured"),
+            ".Database" =>
+                target.Database ?? _database ?? throw InvalidLine(template, at, "{{.Database}} is used and no database is configured"),
             _ => throw InvalidLine(template, at, $"{{{{{name}}}}} is none of {{{{.Host}}}}, {{{{.Port}}}} and {{{{.Database}}}}"),
         };
 
         // The address comes from etcd: whoever can write there must not be able to write PgBouncer's other settings.
-        if (value.Length == 0 || value.Any(static character => char.IsControl(character) || char.IsWhiteSpace(character) || "'\"\\;#=,{}".Contains(character, StringComparison.Ordinal)))
+        if (value.Length == 0
+            || value.Any(static character =>
+                char.IsControl(character) || char.IsWhiteSpace(character) || "'\"\\;#=,{}".Contains(character, StringComparison.Ordinal)))
         {
             if (name == ".Database" && value.Length > 0 && !value.Any(char.IsControl) && IsWholeName(template, at))
             {
                 return $"'{value.Replace("'", "''", StringComparison.Ordinal)}'";
             }
 
-            throw InvalidLine(template, at, $"the value of {{{{{name}}}}} is empty or has a character that means something in PgBouncer's configuration");
+            throw InvalidLine(
+                template, at, $"the value of {{{{{name}}}}} is empty or has a character that means something in PgBouncer's configuration");
         }
 
         return value;
@@ -242,7 +256,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
     private PgClusterException InvalidLine(string template, int at, string what)
     {
         var line = 1 + template.AsSpan(0, at).Count('\n');
-        return Invalid(string.Create(CultureInfo.InvariantCulture, $"the PgBouncer template {_templateFile} cannot be used, line {line}: {what}"), _templateFile);
+        return Invalid(
+            string.Create(CultureInfo.InvariantCulture, $"the PgBouncer template {_templateFile} cannot be used, line {line}: {what}"),
+            _templateFile);
     }
 
     private static PgClusterException Invalid(string message, string file, Exception? inner = null) =>

@@ -23,7 +23,8 @@ internal sealed class ScramExchange
     public ScramExchange(string password, string? clientNonce = null, string name = "")
     {
         // SASLprep's normalisation; text that cannot be normalised is used as it is, as the server does.
-        _password = Encoding.UTF8.GetBytes(password.IsNormalized(NormalizationForm.FormKC) ? password : password.Normalize(NormalizationForm.FormKC));
+        _password = Encoding.UTF8.GetBytes(
+            password.IsNormalized(NormalizationForm.FormKC) ? password : password.Normalize(NormalizationForm.FormKC));
         _name = name;
         _clientNonce = clientNonce ?? Convert.ToBase64String(RandomNumberGenerator.GetBytes(18));
     }

@@ -35,16 +35,23 @@ internal sealed class WireConnection : IAsyncDisposable
     /// <summary>True when nothing more can be asked of it.</summary>
     public bool IsBroken { get; private set; }
 
-    /// <summary>True while it can be asked something, as far as this end knows: one that the other end has closed since its last answer has that to read.</summary>
+    /// <summary>
+    /// True while it can be asked something, as far as this end knows: one that the other end has closed since its last answer has that to
+    /// read.
+    /// </summary>
     public bool IsOpen => !IsBroken && _pending == 0 && !_socket.Poll(TimeSpan.Zero, SelectMode.SelectRead);
 
     /// <summary>PgBouncer's version, for example 1.18.0; empty when it said none.</summary>
     public string Version => _parameters.TryGetValue("server_version", out var version) ? version.Split('/')[0] : "";
 
     /// <summary>The server's end and this one's; null over a Unix socket.</summary>
-    public (IPEndPoint Server, IPEndPoint Client)? Ends => _socket is { RemoteEndPoint: IPEndPoint server, LocalEndPoint: IPEndPoint client } ? (server, client) : null;
+    public (IPEndPoint Server, IPEndPoint Client)? Ends =>
+        _socket is { RemoteEndPoint: IPEndPoint server, LocalEndPoint: IPEndPoint client } ? (server, client) : null;
 
-    /// <summary>Opens one. Over TCP it is under TLS where the server has it, whoever the server is, as with libpq's sslmode=prefer; with a CA as with verify-full.</summary>
+    /// <summary>
+    /// Opens one. Over TCP it is under TLS where the server has it, whoever the server is, as with libpq's sslmode=prefer; with a CA as
+    /// with verify-full.
+    /// </summary>
     /// <exception cref="ServerErrorException">The server refused the login.</exception>
     /// <exception cref="IOException">Nothing listens there, or what does is no PostgreSQL.</exception>
     public static async Task<WireConnection> OpenAsync(
@@ -61,7 +68,8 @@ internal sealed class WireConnection : IAsyncDisposable
         }
         catch (TlsException exception) when (address.CaFile.Length > 0)
         {
-            throw new IOException($"poolers.ca_file asks for TLS with a certificate of {address.CaFile} for {address.Host}: {exception.Message}", exception);
+            throw new IOException(
+                $"poolers.ca_file asks for TLS with a certificate of {address.CaFile} for {address.Host}: {exception.Message}", exception);
         }
         catch (TlsException exception)
         {
@@ -71,12 +79,16 @@ internal sealed class WireConnection : IAsyncDisposable
             }
             catch (ServerErrorException refusal) when (refusal.Message.Contains("SSL required", StringComparison.Ordinal))
             {
-                throw new IOException($"it wants TLS, and perhaps a certificate of its clients ({exception.Message}): set poolers.socket_directory, the directory of its Unix socket, which needs neither", exception);
+                throw new IOException(
+                    $"it wants TLS, and perhaps a certificate of its clients ({exception.Message}): set poolers.socket_directory, "
+                        + $"the directory of its Unix socket, which needs neither",
+                    exception);
             }
         }
     }
 
-    private static async Task<WireConnection> OpenAsync(PgBouncerAddress address, string user, string password, string database, bool tls, CancellationToken cancellationToken)
+    private static async Task<WireConnection> OpenAsync(
+        PgBouncerAddress address, string user, string password, string database, bool tls, CancellationToken cancellationToken)
     {
         var socket = address.IsSocket
             ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
@@ -108,7 +120,8 @@ internal sealed class WireConnection : IAsyncDisposable
             // .NET reports a missing file as "Cannot assign requested address".
             if (address.IsSocket && exception is SocketException { SocketErrorCode: SocketError.AddressNotAvailable })
             {
-                throw new IOException("there is no such socket: PgBouncer is not running, or its unix_socket_dir is not poolers.socket_directory", exception);
+                throw new IOException(
+                    "there is no such socket: PgBouncer is not running, or its unix_socket_dir is not poolers.socket_directory", exception);
             }
 
             if (exception is SocketException or ArgumentException or FormatException or OverflowException)

@@ -1,9 +1,12 @@
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>What the agents' role has to be allowed where it is no superuser. docs/operations.md has the statements that allow it.</summary>
+/// <summary>
+/// What the agents' role has to be allowed where it is no superuser. docs/operations.md has the statements that allow it.
+/// </summary>
 internal static class AgentRights
 {
-    // Reading files is what a rewind and the history of a timeline take; pg_monitor does not have it. CHECKPOINT got a role of its own with version 15.
+    // Reading files is what a rewind and the history of a timeline take; pg_monitor does not have it. CHECKPOINT got a role of its own with
+    // version 15.
     private const string Sql = """
         SELECT string_agg(lacks, E'\n' ORDER BY place, lacks) FROM (
           SELECT 1 AS place, 'REPLICATION' AS lacks FROM pg_roles WHERE rolname = current_user AND NOT rolreplication
@@ -18,7 +21,8 @@ internal static class AgentRights
         """;
 
     /// <summary>
-    /// True for a row s of pg_stat_activity whose session this role may end. Only a superuser ends another one's, and a statement that tries all the same fails as a whole: nobody else's session would end either.
+    /// True for a row s of pg_stat_activity whose session this role may end. Only a superuser ends another one's, and a statement that
+    /// tries all the same fails as a whole: nobody else's session would end either.
     /// </summary>
     internal const string MayEnd = """
         (current_setting('is_superuser') = 'on' OR EXISTS (SELECT FROM pg_roles a WHERE a.oid = s.usesysid AND NOT a.rolsuper
@@ -26,6 +30,7 @@ internal static class AgentRights
         """;
 
     /// <summary>What it lacks on this server; nothing when it may do all it has to.</summary>
-    internal static async Task<IReadOnlyList<string>> ReadMissingAsync(PostgresConnection server, TimeSpan budget, CancellationToken cancellationToken) =>
+    internal static async Task<IReadOnlyList<string>> ReadMissingAsync(
+        PostgresConnection server, TimeSpan budget, CancellationToken cancellationToken) =>
         (await server.ScalarAsync(Sql, budget, cancellationToken))?.Split('\n') ?? [];
 }

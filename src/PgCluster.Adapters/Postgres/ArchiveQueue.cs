@@ -4,8 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// pg_wal/archive_status, and the agent's records beside it. A standby marks every segment that it receives as archived. This class corrects
-/// those marks at a promotion, and the reverse ones on a former primary.
+/// pg_wal/archive_status, and the agent's records beside it. A standby marks every segment that it receives as archived. This class
+/// corrects those marks at a promotion, and the reverse ones on a former primary.
 /// </summary>
 internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAccount? owner)
 {
@@ -60,8 +60,10 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
         var (from, end) = (position ?? Lsn.Zero, SegmentOf(received));
 
         // At a timeline switch, only the newer timeline has the complete segment.
-        string NameAt(Lsn begin) => WalSegment.Name(history.TimelineBefore(new Lsn(begin.Value + _segment)), begin.Value / _segment, _segment);
-        var segments = WalFiles().Where(name => BeginOf(name) is { } begin && begin >= from && begin < end && name == NameAt(begin)).ToList();
+        string NameAt(Lsn begin) =>
+            WalSegment.Name(history.TimelineBefore(new Lsn(begin.Value + _segment)), begin.Value / _segment, _segment);
+        var segments = WalFiles().Where(name => BeginOf(name) is { } begin && begin >= from && begin < end && name == NameAt(begin))
+            .ToList();
         var histories = history.Switches.Select(ended => ended.Timeline).Append(timeline)
             .Where(number => history.BeginOf(number) >= from).Select(TimelineHistory.FileName)
             .Where(name => File.Exists(Path.Combine(_wal, name)));

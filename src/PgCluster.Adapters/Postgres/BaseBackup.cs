@@ -4,7 +4,10 @@ using PgCluster.Engine.Ports;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="CopyPlace"/> says where it lies meanwhile, <see cref="CopySwap"/> puts it in place.</summary>
+/// <summary>
+/// A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="CopyPlace"/> says where it lies
+/// meanwhile, <see cref="CopySwap"/> puts it in place.
+/// </summary>
 internal sealed class BaseBackup(
     string dataDirectory, RewindWork rewind, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
 {
@@ -47,7 +50,8 @@ internal sealed class BaseBackup(
             var own = SaveOwnFiles();
             var (source, environment) = link.ReplicationArguments("pgcluster-clone");
             await tools.CopyAsync(
-                "pg_basebackup", [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
+                "pg_basebackup",
+                [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
                 environment, progress, cancellationToken);
             if (own is not null)
             {
@@ -72,7 +76,9 @@ internal sealed class BaseBackup(
         static string Escape(string path) => path.Replace("=", "\\=", StringComparison.Ordinal);
     }
 
-    /// <summary>Puts the copy in place. Returns where the old data directory is kept; null when it is only kept until <see cref="RemoveLeftovers"/>.</summary>
+    /// <summary>
+    /// Puts the copy in place. Returns where the old data directory is kept; null when it is only kept until <see cref="RemoveLeftovers"/>.
+    /// </summary>
     internal string? Swap(bool keepOld)
     {
         var kept = keepOld && Directory.Exists(_data.Location) ? NameForOld() : null;
@@ -86,7 +92,8 @@ internal sealed class BaseBackup(
             new CopySwap(_data, owner).AdoptMode();
         }
 
-        new CopySwap(_data, owner).Run([.. _places.SelectMany(place => place.Out(OldOf(place))), .. Enumerable.Reverse(_places).SelectMany(place => place.In())]);
+        new CopySwap(_data, owner)
+            .Run([.. _places.SelectMany(place => place.Out(OldOf(place))), .. Enumerable.Reverse(_places).SelectMany(place => place.In())]);
         rewind.Remove();
         if (kept is null)
         {
@@ -103,7 +110,8 @@ internal sealed class BaseBackup(
     private void Relink(string directory, Func<CopyPlace, string?> targetOf)
     {
         using var rights = FileRights.Of(owner);
-        foreach (var (path, target) in _places.Skip(1).Select(place => (Path: Path.Combine(directory, place.Link), Target: targetOf(place))).Where(one => Directory.Exists(Path.GetDirectoryName(one.Path))))
+        foreach (var (path, target) in _places.Skip(1).Select(place => (Path: Path.Combine(directory, place.Link), Target: targetOf(place)))
+            .Where(one => Directory.Exists(Path.GetDirectoryName(one.Path))))
         {
             File.Delete(path);
             if (target is not null)

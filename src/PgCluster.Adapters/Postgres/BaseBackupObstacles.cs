@@ -37,13 +37,16 @@ internal sealed class BaseBackupObstacles(ServerInstance server)
         CopyPlace.OfData(server.Options.DataDirectory).IsEmpty
         && (server.Options.ConfigFile.Length > 0 || !await link.HasConfigInDataAsync(cancellationToken));
 
-    /// <summary>Why a base backup would be of no use with this host's configuration files; null when it would run and be reachable.</summary>
+    /// <summary>
+    /// Why a base backup would be of no use with this host's configuration files; null when it would run and be reachable.
+    /// </summary>
     internal async Task<string?> FindConfigurationObstacleAsync(CancellationToken cancellationToken)
     {
         const string Remedy = "copy the primary's configuration directory to this host";
         var file = server.FindConfigFile();
         var obstacle = server.Options.UpstreamElsewhere || server.Swap().IsCutShort ? null
-            : file.Length == 0 ? $"a base backup brings no postgresql.conf, and this host has none for {server.Options.DataDirectory}: {Remedy}"
+            : file.Length == 0
+                ? $"a base backup brings no postgresql.conf, and this host has none for {server.Options.DataDirectory}: {Remedy}"
             : await server.Trial().FindObstacleOfNewAsync(cancellationToken) is { } why ? $"in {file}, {why}: correct it, or {Remedy}"
             : null;
         _hasConfigurationObstacle = obstacle is not null;

@@ -1,15 +1,17 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Which databases this host sorts otherwise than the one they were built on. Their files came by replication, their order comes from the operating system here. It changes with a release of the system, so it is
-/// asked now and then only.
+/// Which databases this host sorts otherwise than the one they were built on. Their files came by replication, their order comes from the
+/// operating system here. It changes with a release of the system, so it is asked now and then only.
 /// </summary>
 internal sealed class CollationWatch(TimeProvider time)
 {
     // What pg_database has from PostgreSQL 15 on.
     private const int FirstVersion = 15;
 
-    private const string Sql = "SELECT string_agg(datname, E'\\n' ORDER BY datname) FROM pg_database WHERE datallowconn AND datcollversion <> pg_database_collation_actual_version(oid)";
+    private const string Sql =
+        "SELECT string_agg(datname, E'\\n' ORDER BY datname) FROM pg_database WHERE datallowconn AND datcollversion <> "
+            + "pg_database_collation_actual_version(oid)";
     private static readonly TimeSpan Between = TimeSpan.FromSeconds(30);
 
     private IReadOnlyList<string> _databases = [];

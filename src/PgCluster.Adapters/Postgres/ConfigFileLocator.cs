@@ -59,6 +59,7 @@ internal sealed class ConfigFileLocator(string dataDirectory, string root = "/")
             : Path.GetFileName(file) == Name && Posix.IsSameFile(Path.GetDirectoryName(file)!, _data) ? ""
             : file;
 
-        static string? After(string word, string prefix) => word.StartsWith(prefix, StringComparison.Ordinal) ? word[prefix.Length..] : null;
+        static string? After(string word, string prefix) =>
+            word.StartsWith(prefix, StringComparison.Ordinal) ? word[prefix.Length..] : null;
     }
 }

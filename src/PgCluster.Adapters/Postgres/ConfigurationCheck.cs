@@ -25,7 +25,9 @@ internal static partial class ConfigurationCheck
         """;
 
     /// <summary>The errors, and why the check is incomplete if it is.</summary>
-    /// <param name="ask">Runs a statement. Reading pg_file_settings changes pending_restart in the session, so it must be a separate one.</param>
+    /// <param name="ask">
+    /// Runs a statement. Reading pg_file_settings changes pending_restart in the session, so it must be a separate one.
+    /// </param>
     /// <param name="tryStart">Has the server program read the files as it does at a start; returns its messages if it rejects them.</param>
     internal static async Task<(IReadOnlyList<string> Errors, string? Unread)> RunAsync(
         Func<string, Task<string?>> ask, Func<Task<string?>> tryStart)
@@ -50,7 +52,9 @@ internal static partial class ConfigurationCheck
         }
     }
 
-    /// <summary>The messages of a server program that did not start, in one line and without a token that may be part of a password.</summary>
+    /// <summary>
+    /// The messages of a server program that did not start, in one line and without a token that may be part of a password.
+    /// </summary>
     internal static string Summarize(string rejection) =>
         NearToken().Replace(StartFailure.Find(rejection) ?? rejection.Trim(), "").ReplaceLineEndings(" ");
 
@@ -67,7 +71,9 @@ internal static partial class ConfigurationCheck
         }
     }
 
-    /// <summary>pg_file_settings has the same error for an invalid value and for a valid one that needs a restart; a start tells them apart.</summary>
+    /// <summary>
+    /// pg_file_settings has the same error for an invalid value and for a valid one that needs a restart; a start tells them apart.
+    /// </summary>
     private static List<string> SettingErrors(string json, string? rejection)
     {
         using var document = JsonDocument.Parse(json);

@@ -22,8 +22,8 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
     internal PostgresShutdown ToShutdown() => new(IsClean, CheckpointLsn, Timeline);
 
     /// <summary>
-    /// Reads it directly, because a stop stands inside the clients' write gap and starting pg_controldata takes longer than the rest of it. A layout
-    /// that is not known yet is left to that program.
+    /// Reads it directly, because a stop stands inside the clients' write gap and starting pg_controldata takes longer than the rest of it.
+    /// A layout that is not known yet is left to that program.
     /// </summary>
     internal static async Task<ControlFile> ReadAsync(
         string dataDirectory, Func<string> findBinDirectory, TimeProvider time, CancellationToken cancellationToken)
@@ -98,7 +98,8 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             }
             catch (Exception e) when (e is FormatException or OverflowException)
             {
-                throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says '{Field(name)}' of '{name}', which is no number.", e);
+                throw new PgClusterException(
+                    Reason.PostgresUnavailable, $"pg_controldata says '{Field(name)}' of '{name}', which is no number.", e);
             }
         }
 
@@ -138,7 +139,10 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
     }
 }
 
-/// <summary>Those fields of pg_control that a rejoin needs, as pg_controldata prints them. Not for the write gap: starting that program takes a while.</summary>
+/// <summary>
+/// Those fields of pg_control that a rejoin needs, as pg_controldata prints them. Not for the write gap: starting that program takes a
+/// while.
+/// </summary>
 /// <param name="Control">State, identifier, checkpoint.</param>
 /// <param name="MinRecovery">How far a standby has to replay to be consistent; 0/0 on a primary.</param>
 /// <param name="MinRecoveryTimeline">Timeline of that; 0 on a primary.</param>
@@ -148,12 +152,15 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
 internal sealed record ControlData(
     ControlFile Control, Lsn MinRecovery, int MinRecoveryTimeline, int SegmentBytes, int PageBytes, bool CanBeRewound)
 {
-    /// <summary>What a standby must have at least, by the names of the settings: the primary's values as far as its WAL was replayed.</summary>
+    /// <summary>
+    /// What a standby must have at least, by the names of the settings: the primary's values as far as its WAL was replayed.
+    /// </summary>
     internal IReadOnlyDictionary<string, long> Limits { get; init; } = new Dictionary<string, long>();
 
     private static readonly (string Setting, string Field)[] LimitFields =
     [
-        ("max_connections", "max_connections setting"), ("max_worker_processes", "max_worker_processes setting"), ("max_wal_senders", "max_wal_senders setting"),
+        ("max_connections", "max_connections setting"), ("max_worker_processes", "max_worker_processes setting"),
+        ("max_wal_senders", "max_wal_senders setting"),
         ("max_prepared_transactions", "max_prepared_xacts setting"), ("max_locks_per_transaction", "max_locks_per_xact setting"),
     ];
 
@@ -175,7 +182,8 @@ internal sealed record ControlData(
     {
         var control = ControlFile.ParseText(text);
         var fields = text.Split('\n').Select(line => line.Split(':', 2)).Where(pair => pair.Length == 2)
-            .GroupBy(pair => pair[0], StringComparer.Ordinal).ToDictionary(pairs => pairs.Key, pairs => pairs.First()[1].Trim(), StringComparer.Ordinal);
+            .GroupBy(pair => pair[0], StringComparer.Ordinal)
+            .ToDictionary(pairs => pairs.Key, pairs => pairs.First()[1].Trim(), StringComparer.Ordinal);
         string Field(string name) => fields.TryGetValue(name, out var value)
             ? value
             : throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says nothing of '{name}'.");

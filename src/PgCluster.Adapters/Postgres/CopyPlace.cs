@@ -1,8 +1,9 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// A directory with files of a server: its data directory, its WAL on another disk, or a tablespace. A new copy comes in by renames, which do not leave a file system, so each place gets its
-/// own part of the copy: beside it where the directory itself can be renamed, else inside.
+/// A directory with files of a server: its data directory, its WAL on another disk, or a tablespace. A new copy comes in by renames, which
+/// do not leave a file system, so each place gets its own part of the copy: beside it where the directory itself can be renamed, else
+/// inside.
 /// </summary>
 /// <param name="Location">The directory.</param>
 /// <param name="Link">Its name in the data directory; empty for the data directory itself.</param>
@@ -24,7 +25,8 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
     /// <summary>What was replaced, until the new server runs.</summary>
     internal string Old => Path.Combine(Work, "old");
 
-    internal bool IsEmpty => !Directory.Exists(Location) || !(Stays ? Content(Location) : Directory.EnumerateFileSystemEntries(Location)).Any();
+    internal bool IsEmpty =>
+        !Directory.Exists(Location) || !(Stays ? Content(Location) : Directory.EnumerateFileSystemEntries(Location)).Any();
 
     internal bool IsTablespace => Link.StartsWith(Tablespaces, StringComparison.Ordinal);
 
@@ -41,23 +43,30 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
 
     /// <summary>All places of a node, the data directory first.</summary>
     /// <param name="dataDirectory">Its data directory.</param>
-    /// <param name="tablespaces">Those of its upstream, which lie at the same paths here unless the node has them elsewhere; null for those that the node has.</param>
+    /// <param name="tablespaces">
+    /// Those of its upstream, which lie at the same paths here unless the node has them elsewhere; null for those that the node has.
+    /// </param>
     internal static List<CopyPlace> Find(string dataDirectory, IReadOnlyList<CopyPlace>? tablespaces = null)
     {
         var data = OfData(dataDirectory);
         var (wal, links) = (Path.Combine(data.Location, Wal), Path.Combine(data.Location, Tablespaces));
         var own = (Directory.Exists(links) ? Directory.GetFileSystemEntries(links) : []).Select(Follow).OfType<CopyPlace>().ToList();
         List<CopyPlace> places = [data, .. tablespaces?.Select(theirs => own.Find(ours => ours.Link == theirs.Link) ?? theirs) ?? own];
-        return (data.Stays && MountPoints.Contains(wal) ? new CopyPlace(wal, Wal) : Follow(wal)) is { } elsewhere ? [.. places, elsewhere] : places;
+        return (data.Stays && MountPoints.Contains(wal) ? new CopyPlace(wal, Wal) : Follow(wal)) is { } elsewhere
+            ? [.. places, elsewhere]
+            : places;
 
         CopyPlace? Follow(string link) => new FileInfo(link).LinkTarget is { } target
-            ? new CopyPlace(Path.TrimEndingDirectorySeparator(Path.GetFullPath(target, Path.GetDirectoryName(link)!)), Path.GetRelativePath(data.Location, link))
+            ? new CopyPlace(
+                Path.TrimEndingDirectorySeparator(Path.GetFullPath(target, Path.GetDirectoryName(link)!)),
+                Path.GetRelativePath(data.Location, link))
             : null;
     }
 
     /// <summary>The names in a directory, without what is the file system's or a copy's own.</summary>
     private static IEnumerable<string> Content(string directory) => new DirectoryInfo(directory).EnumerateFileSystemInfos()
-        .Where(entry => entry.Name != LostAndFound && !entry.Name.StartsWith(Inside, StringComparison.Ordinal) && !(entry.Name == Wal && MountPoints.Contains(entry.FullName)))
+        .Where(entry => entry.Name != LostAndFound && !entry.Name.StartsWith(Inside, StringComparison.Ordinal)
+            && !(entry.Name == Wal && MountPoints.Contains(entry.FullName)))
         .Select(entry => entry.Name);
 
     /// <summary>A path on its file system that the server does not look at.</summary>
@@ -65,13 +74,16 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
 
     /// <summary>The renames that take the old files away, pg_control first.</summary>
     internal IEnumerable<Rename> Out(string old) => !Stays ? Directory.Exists(Location) ? [new Rename(Location, old)] : []
-        : Content(Location).Where(IsReplaced).OrderBy(name => name != "global").Select(name => new Rename(Path.Combine(Location, name), Path.Combine(old, name)));
+        : Content(Location).Where(IsReplaced).OrderBy(name => name != "global")
+            .Select(name => new Rename(Path.Combine(Location, name), Path.Combine(old, name)));
 
     /// <summary>The renames that bring the copy in, pg_control last.</summary>
     internal IEnumerable<Rename> In() => !Stays ? [new Rename(Copy, Location)]
-        : Content(Copy).OrderBy(name => name == "global").Select(name => new Rename(Path.Combine(Copy, name), Path.Combine(Location, name)));
+        : Content(Copy).OrderBy(name => name == "global")
+            .Select(name => new Rename(Path.Combine(Copy, name), Path.Combine(Location, name)));
 
     /// <summary>Another disk may hold other things too: an archive, or the tablespace of another version.</summary>
     private bool IsReplaced(string name) => Link.Length == 0 || Path.Exists(Path.Combine(Copy, name))
-        || (Link == Wal && name.Split('.') is [{ Length: 24 }, ..] or [{ Length: 8 }, "history"] && name.Split('.')[0].All(char.IsAsciiHexDigitUpper));
+        || (Link == Wal && name.Split('.') is [{ Length: 24 }, ..] or [{ Length: 8 }, "history"]
+            && name.Split('.')[0].All(char.IsAsciiHexDigitUpper));
 }

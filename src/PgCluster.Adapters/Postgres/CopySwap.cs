@@ -3,8 +3,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The renames that put a copy in place, all or none. The first takes pg_control away and the last brings the new one, so no server starts on a mix of both. They are written down before,
-/// so that the next agent can take back what one left half done.
+/// The renames that put a copy in place, all or none. The first takes pg_control away and the last brings the new one, so no server starts
+/// on a mix of both. They are written down before, so that the next agent can take back what one left half done.
 /// </summary>
 internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
 {
@@ -42,13 +42,17 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
     }
 
     internal void Announce(IEnumerable<Rename> renames) =>
-        DurableFile.Write(Journal, string.Join('\0', renames.Select(rename => $"{rename.From}\0{rename.To}")), UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
+        DurableFile.Write(
+            Journal, string.Join('\0', renames.Select(rename => $"{rename.From}\0{rename.To}")),
+            UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
 
     /// <summary>Puts the old files back where a swap was cut short. May be cut short itself.</summary>
     internal void TakeBack()
     {
         // The first release wrote nothing down, and had one rename to take back.
-        var renames = IsCutShort ? DurableFile.ReadOrEmpty(Journal, owner).Split('\0').Chunk(2).Select(pair => new Rename(pair[0], pair[1])) : [new Rename(data.Location, data.Old)];
+        var renames = IsCutShort
+            ? DurableFile.ReadOrEmpty(Journal, owner).Split('\0').Chunk(2).Select(pair => new Rename(pair[0], pair[1]))
+            : [new Rename(data.Location, data.Old)];
         foreach (var done in renames.Reverse().Where(rename => Path.Exists(rename.To) && !Path.Exists(rename.From)))
         {
             Move(done.To, done.From);
@@ -59,7 +63,8 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
 
     private void Move(string from, string to)
     {
-        // The server's user can write the journal. Root's own rights are for the data directory alone, which may lie in a directory of root's.
+        // The server's user can write the journal. Root's own rights are for the data directory alone, which may lie in a directory of
+        // root's.
         using var rights = IsDataDirectory(from) && IsDataDirectory(to) ? FileRights.At(data.Location, owner) : FileRights.Of(owner);
         Directory.Move(from, to);
         DurableFile.SyncParent(to);
@@ -67,7 +72,8 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
     }
 
     private bool IsDataDirectory(string path) => !data.Stays
-        && (path == data.Location || path == data.Copy || path == data.Old || (path.StartsWith(data.Named(""), StringComparison.Ordinal) && path.IndexOf('/', data.Location.Length) < 0));
+        && (path == data.Location || path == data.Copy || path == data.Old
+            || (path.StartsWith(data.Named(""), StringComparison.Ordinal) && path.IndexOf('/', data.Location.Length) < 0));
 }
 
 /// <summary>A file, link or directory is to get another name on its file system.</summary>

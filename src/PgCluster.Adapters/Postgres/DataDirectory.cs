@@ -27,13 +27,15 @@ internal sealed class DataDirectory(string node, string path) : IDataDirectory
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"The WAL of {node} in {Wal} cannot be read: {e.Message}", e) { Target = node };
+            throw new PgClusterException(
+                Reason.PostgresUnavailable, $"The WAL of {node} in {Wal} cannot be read: {e.Message}", e) { Target = node };
         }
     }
 
     // A thread of its own: a disk that hangs must not take one from the pool.
     public Task<string?> TryWriteAsync() =>
-        Task.Factory.StartNew(() => TryWrite(Wal) ?? TryWrite(path), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        Task.Factory.StartNew(
+            () => TryWrite(Wal) ?? TryWrite(path), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     public Task<string?> TryMarkDeposedAsync()
     {
@@ -67,7 +69,8 @@ internal sealed class DataDirectory(string node, string path) : IDataDirectory
         try
         {
             var file = Path.Combine(directory, ProbeFile);
-            DurableFile.Replace(file, new string('0', 8192), UnixFileMode.UserRead | UnixFileMode.UserWrite, OsAccount.ToActAs(path), flush: true);
+            DurableFile.Replace(
+                file, new string('0', 8192), UnixFileMode.UserRead | UnixFileMode.UserWrite, OsAccount.ToActAs(path), flush: true);
             File.Delete(file);
             return null;
         }

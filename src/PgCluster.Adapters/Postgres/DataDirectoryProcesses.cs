@@ -2,7 +2,9 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Which processes work on a data directory. The proof is their working directory: every process of PostgreSQL stays in its data directory.</summary>
+/// <summary>
+/// Which processes work on a data directory. The proof is their working directory: every process of PostgreSQL stays in its data directory.
+/// </summary>
 internal static class DataDirectoryProcesses
 {
     private static readonly TimeSpan KillPoll = TimeSpan.FromMilliseconds(1);
@@ -18,7 +20,8 @@ internal static class DataDirectoryProcesses
         var realPath = RealPath(dataDirectory);
         foreach (var pid in ProcessStat.AllPids())
         {
-            // Anybody's shell may stand in that directory: only postgres itself counts. The services of Red Hat's packages start it by its old name, which every process of it has then.
+            // Anybody's shell may stand in that directory: only postgres itself counts. The services of Red Hat's packages start it by its
+            // old name, which every process of it has then.
             if (ProcessStat.ReadWorkingDirectory(pid) == realPath
                 && ProcessStat.Read(pid) is { IsZombie: false, Command: "postgres" or "postmaster" } stat)
             {
@@ -52,8 +55,9 @@ internal static class DataDirectoryProcesses
     }
 
     /// <summary>The data directories of all servers of this host that run and may be looked at.</summary>
-    internal static IEnumerable<string> InUse() => ProcessStat.AllPids().Where(pid => ProcessStat.Read(pid) is { Command: "postgres" or "postmaster" })
-        .Select(ProcessStat.ReadWorkingDirectory).OfType<string>().Distinct(StringComparer.Ordinal);
+    internal static IEnumerable<string> InUse() =>
+        ProcessStat.AllPids().Where(pid => ProcessStat.Read(pid) is { Command: "postgres" or "postmaster" })
+            .Select(ProcessStat.ReadWorkingDirectory).OfType<string>().Distinct(StringComparer.Ordinal);
 
     private static bool WorksIn(int pid, string dataDirectory) =>
         ProcessStat.ReadWorkingDirectory(pid) is { } directory && directory == RealPath(dataDirectory);

@@ -9,7 +9,9 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
 {
     private const string Prefix = "discarded-wal-";
 
-    /// <summary>Keeps as many of the files as fit, and removes the oldest directories to make room. A full disk is logged, and is no error.</summary>
+    /// <summary>
+    /// Keeps as many of the files as fit, and removes the oldest directories to make room. A full disk is logged, and is no error.
+    /// </summary>
     /// <param name="files">The most valuable first.</param>
     /// <param name="move">False to copy them.</param>
     /// <returns>The new directory; null when nothing was kept.</returns>

@@ -10,7 +10,8 @@ internal static class ListenAddresses
     internal static string? ForCopy(string source, string sourceHost, string ownHost)
     {
         var addresses = source.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        if (addresses.Any(a => a is "*" or "0.0.0.0" or "::") || (sourceHost == ownHost && addresses.Contains(ownHost, StringComparer.Ordinal)))
+        if (addresses.Any(a => a is "*" or "0.0.0.0" or "::")
+            || (sourceHost == ownHost && addresses.Contains(ownHost, StringComparer.Ordinal)))
         {
             return null;
         }
@@ -19,7 +20,9 @@ internal static class ListenAddresses
         return string.Join(", ", addresses.Where(a => a is "localhost" or "127.0.0.1" or "::1" && a != ownHost).Append(ownHost));
     }
 
-    /// <summary>True when the list has only loopback addresses, and <paramref name="host"/> is none of them. Names are not resolved.</summary>
+    /// <summary>
+    /// True when the list has only loopback addresses, and <paramref name="host"/> is none of them. Names are not resolved.
+    /// </summary>
     internal static bool Excludes(string addresses, string host) => !IsLocalhost(host) && !host.StartsWith('/')
         && addresses.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).All(IsLocalhost);
 

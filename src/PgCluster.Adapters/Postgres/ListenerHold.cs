@@ -5,10 +5,11 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Duplicates of the TCP sockets a postmaster listens on (pidfd_getfd). As long as one is open the kernel accepts connections for a postmaster that is dead: they hang, where a
-/// pooler that is refused would refuse its clients. Whoever binds the port must come after its end, which resets what has connected meanwhile. It ends by itself
-/// when the server begins to stop, as postmaster.pid says, whoever asked for that: a restart by hand finds the port free. Unix sockets are not held.
-/// While its agent is frozen connections to a server that its guard has killed hang, as those to a lost host do.
+/// Duplicates of the TCP sockets a postmaster listens on (pidfd_getfd). As long as one is open the kernel accepts connections for a
+/// postmaster that is dead: they hang, where a pooler that is refused would refuse its clients. Whoever binds the port must come after its
+/// end, which resets what has connected meanwhile. It ends by itself when the server begins to stop, as postmaster.pid says, whoever asked
+/// for that: a restart by hand finds the port free. Unix sockets are not held. While its agent is frozen connections to a server that its
+/// guard has killed hang, as those to a lost host do.
 /// </summary>
 internal sealed class ListenerHold : IDisposable
 {
@@ -41,12 +42,15 @@ internal sealed class ListenerHold : IDisposable
         }
     }
 
-    /// <summary>Holds all sockets of a postmaster, or none: at once where it listens already, else as soon as it does. Throws nothing.</summary>
+    /// <summary>
+    /// Holds all sockets of a postmaster, or none: at once where it listens already, else as soon as it does. Throws nothing.
+    /// </summary>
     /// <param name="postmaster">Whose; null when none runs.</param>
     /// <param name="dataDirectory">Where its postmaster.pid is, without links.</param>
     /// <param name="notHeld">Told why nothing is held of a postmaster that runs.</param>
     /// <param name="duplicate">For tests: what takes the place of pidfd_getfd.</param>
-    internal static ListenerHold Take(ProcessIdentity? postmaster, string dataDirectory, Action<string> notHeld, Func<int, int, int>? duplicate = null)
+    internal static ListenerHold Take(
+        ProcessIdentity? postmaster, string dataDirectory, Action<string> notHeld, Func<int, int, int>? duplicate = null)
     {
         var hold = new ListenerHold(postmaster, dataDirectory, notHeld, duplicate ?? Posix.DuplicateFromPidfd);
         if (postmaster is null)
@@ -113,7 +117,8 @@ internal sealed class ListenerHold : IDisposable
     {
         var process = string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}");
         string[] tables = [Path.Combine(process, "net", "tcp"), Path.Combine(process, "net", "tcp6")];
-        var listening = tables.Where(File.Exists).SelectMany(table => Listening(File.ReadAllText(table))).Select(inode => $"socket:[{inode}]").ToHashSet(StringComparer.Ordinal);
+        var listening = tables.Where(File.Exists).SelectMany(table => Listening(File.ReadAllText(table)))
+            .Select(inode => $"socket:[{inode}]").ToHashSet(StringComparer.Ordinal);
         return [.. new DirectoryInfo(Path.Combine(process, "fd")).EnumerateFileSystemInfos()
             .Where(descriptor => descriptor.LinkTarget is { } target && listening.Contains(target))
             .Select(descriptor => int.Parse(descriptor.Name, CultureInfo.InvariantCulture))];
@@ -123,7 +128,8 @@ internal sealed class ListenerHold : IDisposable
 
     private FileSystemWatcher Watch()
     {
-        var watcher = new FileSystemWatcher(_dataDirectory, PostmasterFile.FileName) { NotifyFilter = NotifyFilters.LastWrite | NotifyFilters.FileName };
+        var watcher = new FileSystemWatcher(
+            _dataDirectory, PostmasterFile.FileName) { NotifyFilter = NotifyFilters.LastWrite | NotifyFilters.FileName };
         watcher.Changed += (_, _) => Look();
         watcher.Deleted += (_, _) => Look();
 
@@ -134,7 +140,8 @@ internal sealed class ListenerHold : IDisposable
     }
 
     /// <summary>
-    /// A postmaster that is killed leaves its file as it is. One that has just started finds the file of the one before, or none; then its own, with no status before it listens.
+    /// A postmaster that is killed leaves its file as it is. One that has just started finds the file of the one before, or none; then its
+    /// own, with no status before it listens.
     /// </summary>
     private void Look()
     {

@@ -24,7 +24,9 @@ internal sealed record LocalPostgresOptions
     /// <summary>Replaces the home directory of the server's user for <see cref="OutsideFiles"/>; empty for the real one.</summary>
     public string HomeDirectory { get; init; } = "";
 
-    /// <summary>What the server writes to standard error is appended here; beside the data directory, with .log added, when empty.</summary>
+    /// <summary>
+    /// What the server writes to standard error is appended here; beside the data directory, with .log added, when empty.
+    /// </summary>
     public string LogFile { get; init; } = "";
 
     /// <summary>The systemd unit that runs the agent; null outside of one.</summary>
@@ -52,11 +54,15 @@ internal sealed record LocalPostgresOptions
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// True where somebody else writes from whom the server streams, as Pacemaker's resource agent does in a file of its own: what stands in postgresql.auto.conf would go before it, and is taken out.
+    /// True where somebody else writes from whom the server streams, as Pacemaker's resource agent does in a file of its own: what stands
+    /// in postgresql.auto.conf would go before it, and is taken out.
     /// </summary>
     public bool UpstreamElsewhere { get; init; }
 
-    /// <summary>How long a start waits for a dead predecessor to be reaped, or its last backends to end; and a promotion for sessions that were told to end.</summary>
+    /// <summary>
+    /// How long a start waits for a dead predecessor to be reaped, or its last backends to end; and a promotion for sessions that were told
+    /// to end.
+    /// </summary>
     public TimeSpan LeftoverTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Bytes of disk space for the WAL that rewinds and base backups discard; 0 keeps none.</summary>

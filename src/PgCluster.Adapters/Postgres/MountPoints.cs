@@ -12,10 +12,17 @@ internal static class MountPoints
     internal static List<string> Within(string directory)
     {
         var prefix = Escape(directory) + "/";
-        return [.. Mounted().Select(point => point + "/").Where(point => point.StartsWith(prefix, StringComparison.Ordinal)).Select(point => point[prefix.Length..].TrimEnd('/'))];
+        return
+        [
+            .. Mounted().Select(point => point + "/").Where(point => point.StartsWith(prefix, StringComparison.Ordinal))
+                .Select(point => point[prefix.Length..].TrimEnd('/'))
+        ];
     }
 
-    /// <summary>The file system that a path is to be on and that is not mounted yet: what is written there would lie below it. Null when there is none.</summary>
+    /// <summary>
+    /// The file system that a path is to be on and that is not mounted yet: what is written there would lie below it. Null when there is
+    /// none.
+    /// </summary>
     /// <param name="plan">What is mounted at each boot.</param>
     internal static string? FindMissing(string path, string plan = "/etc/fstab")
     {
@@ -27,17 +34,20 @@ internal static class MountPoints
         var (escaped, mounted) = (Escape(path), Mounted());
         return File.ReadLines(plan)
             .Select(line => line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries))
-            .Where(words => words.Length > 3 && words[0][0] != '#' && words[1].Length > 1 && words[1][0] == '/' && !words[3].Split(',').Contains("noauto"))
+            .Where(words => words.Length > 3 && words[0][0] != '#' && words[1].Length > 1 && words[1][0] == '/'
+                && !words[3].Split(',').Contains("noauto"))
             .Select(words => words[1].TrimEnd('/'))
             .FirstOrDefault(point => (escaped + "/").StartsWith(point + "/", StringComparison.Ordinal) && !mounted.Contains(point));
     }
 
     /// <summary>The fifth word is the mount point.</summary>
     private static HashSet<string> Mounted() => File.Exists(Table)
-        ? File.ReadLines(Table).Select(line => line.Split(' ')).Where(words => words.Length > 4).Select(words => words[4]).ToHashSet(StringComparer.Ordinal)
+        ? File.ReadLines(Table).Select(line => line.Split(' ')).Where(words => words.Length > 4).Select(words => words[4])
+            .ToHashSet(StringComparer.Ordinal)
         : [];
 
     /// <summary>As both tables have it: blanks written as octal numbers.</summary>
-    private static string Escape(string path) => path.Replace("\\", "\\134", StringComparison.Ordinal).Replace(" ", "\\040", StringComparison.Ordinal)
-        .Replace("\t", "\\011", StringComparison.Ordinal).Replace("\n", "\\012", StringComparison.Ordinal);
+    private static string Escape(string path) =>
+        path.Replace("\\", "\\134", StringComparison.Ordinal).Replace(" ", "\\040", StringComparison.Ordinal)
+            .Replace("\t", "\\011", StringComparison.Ordinal).Replace("\n", "\\012", StringComparison.Ordinal);
 }

@@ -32,7 +32,8 @@ internal sealed class NewCluster
     internal bool HasRoom => _place.Stays && Swap.IsCutShort ? IsHalfPlaced : _place.IsEmpty;
 
     /// <summary>Runs initdb and gives roles their passwords. Nothing is left when it fails.</summary>
-    internal async Task MakeAsync(NewServerOrder order, string superuser, string statements, RejoinTools tools, CancellationToken cancellationToken)
+    internal async Task MakeAsync(
+        NewServerOrder order, string superuser, string statements, RejoinTools tools, CancellationToken cancellationToken)
     {
         await tools.EndLeftoversAsync(cancellationToken);
         RemoveLeftovers();
@@ -42,7 +43,10 @@ internal sealed class NewCluster
             DurableFile.Write(Path.Combine(_work, MarkFile), order.Operation, PrivateFile, _owner);
             await tools.RunAsync(
                 "initdb",
-                ["--pgdata=" + Made, "--username=" + superuser, "--encoding=" + order.Encoding, "--locale=" + order.Locale, "--lc-messages=C", "--data-checksums", "--auth=reject", "--no-instructions"],
+                [
+                    "--pgdata=" + Made, "--username=" + superuser, "--encoding=" + order.Encoding, "--locale=" + order.Locale,
+                    "--lc-messages=C", "--data-checksums", "--auth=reject", "--no-instructions"
+                ],
                 new Dictionary<string, string?>(), cancellationToken);
             if (statements.Length > 0)
             {
@@ -56,7 +60,10 @@ internal sealed class NewCluster
             var own = $"\n# What the cluster needs: the last word on a setting counts.\n{string.Join('\n', order.Settings)}\n";
             DurableFile.Write(conf, await File.ReadAllTextAsync(conf, cancellationToken) + own, PrivateFile, _owner);
             DurableFile.Write(
-                Path.Combine(Made, "pg_hba.conf"), $"# Made with the cluster, for its nodes and poolers. Add a line for each host that applications come from.\n{string.Join('\n', order.Access)}\n", PrivateFile, _owner);
+                Path.Combine(Made, "pg_hba.conf"),
+                $"# Made with the cluster, for its nodes and poolers. Add a line for each host that applications come from.\n"
+                    + $"{string.Join('\n', order.Access)}\n",
+                PrivateFile, _owner);
         }
         catch
         {
@@ -68,7 +75,9 @@ internal sealed class NewCluster
     /// <summary>True when a complete one lies ready that was made for that operation.</summary>
     internal bool IsOf(string operation) => File.Exists(Mark) && File.ReadAllText(Mark) == operation;
 
-    /// <summary>Puts it in the data directory's place, which has to be free. A directory that is there goes first, and only when it is empty.</summary>
+    /// <summary>
+    /// Puts it in the data directory's place, which has to be free. A directory that is there goes first, and only when it is empty.
+    /// </summary>
     internal void Place()
     {
         if (_place.Stays)

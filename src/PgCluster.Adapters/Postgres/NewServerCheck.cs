@@ -21,7 +21,8 @@ internal sealed class NewServerCheck(ServerInstance server)
         {
             var bin = server.FindBinDirectory();
             var said = await ProgramRunner.RunCheckedAsync(
-                new ProgramCommand(Path.Combine(bin, "initdb"), ["--version"]), Reason.MissingProgram, VersionTimeout, server.Time, cancellationToken);
+                new ProgramCommand(Path.Combine(bin, "initdb"), ["--version"]), Reason.MissingProgram, VersionTimeout, server.Time,
+                cancellationToken);
             return new NewServerSurvey(MajorOf(said), PlaceObstacle() ?? PasswordObstacle());
         }
         catch (PgClusterException e)
@@ -41,12 +42,14 @@ internal sealed class NewServerCheck(ServerInstance server)
         var statements = new StringBuilder();
         if (lines is not null)
         {
-            statements.Append(CultureInfo.InvariantCulture, $"ALTER ROLE {Identifier(server.Options.User)}{Password(server.Options.User)}\n");
+            statements.Append(
+                CultureInfo.InvariantCulture, $"ALTER ROLE {Identifier(server.Options.User)}{Password(server.Options.User)}\n");
         }
 
         if (ReplicationRole != server.Options.User)
         {
-            statements.Append(CultureInfo.InvariantCulture, $"CREATE ROLE {Identifier(ReplicationRole)} LOGIN REPLICATION{Password(ReplicationRole)}\n");
+            statements.Append(
+                CultureInfo.InvariantCulture, $"CREATE ROLE {Identifier(ReplicationRole)} LOGIN REPLICATION{Password(ReplicationRole)}\n");
         }
 
         if (server.Options.Database != "postgres")
@@ -64,9 +67,13 @@ internal sealed class NewServerCheck(ServerInstance server)
     private string? PlaceObstacle()
     {
         var directory = DataDirectoryProcesses.RealPath(server.Options.DataDirectory);
-        return Path.GetDirectoryName(directory) is not { } parent || !Directory.Exists(parent) ? $"the directory around {directory} is missing"
-            : MountPoints.FindMissing(directory) is { } missing ? $"the file system of '{missing}' is not mounted, and the server would lie below it: mount it"
-            : OsAccount.IsRoot && server.Owner is null ? $"{directory}, or the directory around it, belongs to root, and PostgreSQL does not run as root: give it to the server's user"
+        return Path.GetDirectoryName(directory) is not { } parent || !Directory.Exists(parent)
+            ? $"the directory around {directory} is missing"
+            : MountPoints.FindMissing(directory) is { } missing
+                ? $"the file system of '{missing}' is not mounted, and the server would lie below it: mount it"
+            : OsAccount.IsRoot && server.Owner is null
+                ? $"{directory}, or the directory around it, belongs to root, and PostgreSQL does not run as root: "
+                    + $"give it to the server's user"
             : Directory.Exists(directory) && !WriteAccess.IsGranted(directory, server.Owner) && CopyPlace.OfData(directory).Stays
                 ? $"the server's user cannot write to {directory}: make that user its owner"
             : CopyObstacle.OfNode(directory);
@@ -85,19 +92,29 @@ internal sealed class NewServerCheck(ServerInstance server)
         }
 
         var lines = File.ReadAllLines(server.Options.PassFile);
-        return OsAccount.IsRoot && server.Owner is { } owner && OsAccount.OwnerOf(server.Options.PassFile) != owner.UserId ? $"{server.Options.PassFile} does not belong to the server's user, which has to read it"
-            : PasswordOf(lines, server.Options.User) is not { Length: > 0 } ? $"{server.Options.PassFile} has no password for {server.Options.User} at {server.Options.Host}:{Text(server.Options.Port)}"
-            : PasswordOf(lines, ReplicationRole) is not { Length: > 0 } ? $"{server.Options.PassFile} has no password for {ReplicationRole} at {server.Options.Host}:{Text(server.Options.Port)}, database replication"
+        return OsAccount.IsRoot && server.Owner is { } owner && OsAccount.OwnerOf(server.Options.PassFile) != owner.UserId
+            ? $"{server.Options.PassFile} does not belong to the server's user, which has to read it"
+            : PasswordOf(lines, server.Options.User) is not { Length: > 0 }
+                ? $"{server.Options.PassFile} has no password for {server.Options.User} at "
+                    + $"{server.Options.Host}:{Text(server.Options.Port)}"
+            : PasswordOf(lines, ReplicationRole) is not { Length: > 0 }
+                ? $"{server.Options.PassFile} has no password for {ReplicationRole} at {server.Options.Host}:{Text(server.Options.Port)}, "
+                    + $"database replication"
             : null;
     }
 
     /// <summary>As libpq and the agent look it up: a standby asks for the database "replication".</summary>
     private string? PasswordOf(IEnumerable<string> lines, string role) =>
-        PasswordFile.Find(lines, server.Options.Host, server.Options.Port, role == server.Options.User ? server.Options.Database : "replication", role);
+        PasswordFile.Find(
+            lines, server.Options.Host, server.Options.Port, role == server.Options.User ? server.Options.Database : "replication", role);
 
     /// <summary>"initdb (PostgreSQL) 15.14 (Debian …)" and the like.</summary>
     private static int MajorOf(string said) =>
-        int.TryParse(said.Split(' ').SkipWhile(w => w != "(PostgreSQL)").Skip(1).FirstOrDefault()?.Split('.')[0].TrimEnd(), NumberStyles.None, CultureInfo.InvariantCulture, out var major) ? major : 0;
+        int.TryParse(
+            said.Split(' ').SkipWhile(w => w != "(PostgreSQL)").Skip(1).FirstOrDefault()?.Split('.')[0].TrimEnd(), NumberStyles.None,
+            CultureInfo.InvariantCulture, out var major)
+            ? major
+            : 0;
 
     private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
 }

@@ -3,8 +3,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The files of a data directory that belong to the node and not to the data: its configuration, whatever that includes, certificates and keys. Both
-/// pg_rewind and a base backup bring the source's instead.
+/// The files of a data directory that belong to the node and not to the data: its configuration, whatever that includes, certificates and
+/// keys. Both pg_rewind and a base backup bring the source's instead.
 /// </summary>
 internal static class NodeFiles
 {
@@ -51,7 +51,8 @@ internal static class NodeFiles
     internal static void Restore(string saved, string dataDirectory, OsAccount? owner)
     {
         using var rights = FileRights.Of(owner);
-        var own = Directory.EnumerateFiles(saved, "*", SearchOption.AllDirectories).Select(path => Path.GetRelativePath(saved, path)).ToList();
+        var own = Directory.EnumerateFiles(saved, "*", SearchOption.AllDirectories).Select(path => Path.GetRelativePath(saved, path))
+            .ToList();
         foreach (var foreign in TopLevel(dataDirectory).Except(own, StringComparer.Ordinal))
         {
             File.Delete(Path.Combine(dataDirectory, foreign));
@@ -62,7 +63,8 @@ internal static class NodeFiles
 
     private static IEnumerable<string> TopLevel(string dataDirectory) =>
         new DirectoryInfo(dataDirectory).EnumerateFiles()
-            .Where(file => !ServersOwn.Contains(file.Name) && Posix.IsFileOrLink(file.FullName) && (file.LinkTarget is not null || file.Length <= MaxBytes))
+            .Where(file => !ServersOwn.Contains(file.Name) && Posix.IsFileOrLink(file.FullName)
+                && (file.LinkTarget is not null || file.Length <= MaxBytes))
             .Select(file => file.Name);
 
     /// <summary>Follows include, include_if_exists and include_dir, as far as they stay inside the data directory.</summary>
@@ -77,7 +79,8 @@ internal static class NodeFiles
         {
             var words = line.TrimStart();
             var isDirectory = words.StartsWith("include_dir", StringComparison.OrdinalIgnoreCase);
-            if (!words.StartsWith("include", StringComparison.OrdinalIgnoreCase) || words.IndexOfAny([' ', '\t', '\'', '=']) is not (> 0 and var end))
+            if (!words.StartsWith("include", StringComparison.OrdinalIgnoreCase)
+                || words.IndexOfAny([' ', '\t', '\'', '=']) is not (> 0 and var end))
             {
                 continue;
             }

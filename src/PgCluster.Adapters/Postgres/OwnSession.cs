@@ -3,9 +3,9 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What the agent's own sessions and programs run with. An administrator sets defaults for applications, by server, database or role, and some of them would keep the agent from
-/// seeing or mending its server: a serializable session cannot even read on a standby, and a small statement_timeout ends every checkpoint. Not for connections that may lead
-/// through a pooler: PgBouncer refuses options it does not know.
+/// What the agent's own sessions and programs run with. An administrator sets defaults for applications, by server, database or role, and
+/// some of them would keep the agent from seeing or mending its server: a serializable session cannot even read on a standby, and a small
+/// statement_timeout ends every checkpoint. Not for connections that may lead through a pooler: PgBouncer refuses options it does not know.
 /// </summary>
 internal static class OwnSession
 {
@@ -13,7 +13,8 @@ internal static class OwnSession
     private const int TransactionTimeout = 17;
 
     /// <summary>
-    /// Options of the start-up packet, which go before all defaults. Only what every version knows from 13 on: another name would refuse the connection.
+    /// Options of the start-up packet, which go before all defaults. Only what every version knows from 13 on: another name would refuse
+    /// the connection.
     /// </summary>
     internal static readonly string Options = string.Join(' ', new[]
     {

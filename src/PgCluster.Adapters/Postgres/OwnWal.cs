@@ -51,7 +51,9 @@ internal sealed class OwnWal
         return new OwnWal(directory, control, last == newest ? history : ReadHistory(directory, last)) { End = end };
     }
 
-    /// <summary>The timeline that a stopped primary wrote last. After a promotion, pg_control has the previous one until the next checkpoint.</summary>
+    /// <summary>
+    /// The timeline that a stopped primary wrote last. After a promotion, pg_control has the previous one until the next checkpoint.
+    /// </summary>
     internal static int NewestTimeline(string dataDirectory, int inControlFile)
     {
         const ulong AnySegmentSize = 1 << 24;
@@ -62,7 +64,9 @@ internal sealed class OwnWal
             .DefaultIfEmpty(inControlFile).Max();
     }
 
-    /// <summary>The segments pg_rewind needs of this server: from the last checkpoint before the fork on. All of them when that cannot be found.</summary>
+    /// <summary>
+    /// The segments pg_rewind needs of this server: from the last checkpoint before the fork on. All of them when that cannot be found.
+    /// </summary>
     internal IReadOnlyList<string> SegmentsSinceCheckpointBefore(Lsn fork)
     {
         using var reader = new WalReader(_directory, History, _control.SegmentBytes, _control.PageBytes);
@@ -77,7 +81,8 @@ internal sealed class OwnWal
     /// </summary>
     internal IReadOnlyList<string> FilesMissingFrom(RejoinUpstream upstream)
     {
-        var isSameSystem = upstream.SystemIdentifier == _control.Control.SystemIdentifier.ToString(System.Globalization.CultureInfo.InvariantCulture);
+        var isSameSystem = upstream.SystemIdentifier == _control.Control.SystemIdentifier.ToString(
+            System.Globalization.CultureInfo.InvariantCulture);
         var fork = isSameSystem && History.ForkFrom(upstream.History) is { } common ? common.Lsn ?? upstream.Position : (Lsn?)null;
         if (End <= fork)
         {
@@ -94,8 +99,8 @@ internal sealed class OwnWal
     }
 
     /// <summary>
-    /// Makes the WAL end at <paramref name="fork"/>: a standby replays everything it has on disk before it asks for more, and what lies beyond is not
-    /// what the upstream has.
+    /// Makes the WAL end at <paramref name="fork"/>: a standby replays everything it has on disk before it asks for more, and what lies
+    /// beyond is not what the upstream has.
     /// </summary>
     internal void CutAt(Lsn fork)
     {

@@ -7,7 +7,8 @@ internal static class PackagedServer
     private const int LastWithStatisticsDirectory = 14;
 
     /// <summary>
-    /// What postgres needs to be told besides the data directory. A server up to version 14 whose stats_temp_directory is missing does not recover: no standby starts, and no primary that has crashed.
+    /// What postgres needs to be told besides the data directory. A server up to version 14 whose stats_temp_directory is missing does not
+    /// recover: no standby starts, and no primary that has crashed.
     /// </summary>
     /// <param name="major">Its major version; null when unknown.</param>
     /// <param name="configFile">Its configuration file; empty for the one in the data directory.</param>

@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// pg_rewind, made safe to repeat. It removes and overwrites the very WAL that it would need for a second try, so that is copied first; and a second try on
-/// a directory it had finished would take that for a crashed primary. Both are put back before it runs again.
+/// pg_rewind, made safe to repeat. It removes and overwrites the very WAL that it would need for a second try, so that is copied first; and
+/// a second try on a directory it had finished would take that for a crashed primary. Both are put back before it runs again.
 /// </summary>
 internal sealed class PgRewind(
     string dataDirectory, string binDirectory, string configFile, RewindWork work, UpstreamLink link, RejoinTools tools, OsAccount? owner,
@@ -24,18 +24,22 @@ internal sealed class PgRewind(
 
     private string SavedControl => Path.Combine(_work.Wal, "pg_control");
 
-    /// <summary>Rewinds. Afterwards the directory has the node's own files, and a <see cref="DeposedMark"/>; <see cref="RewindWork"/> still stands.</summary>
+    /// <summary>
+    /// Rewinds. Afterwards the directory has the node's own files, and a <see cref="DeposedMark"/>; <see cref="RewindWork"/> still stands.
+    /// </summary>
     /// <returns>False when there was nothing to take back.</returns>
     internal async Task<bool> RunAsync(Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         await tools.EndLeftoversAsync(cancellationToken);
 
-        // Up to 15 a source whose first checkpoint after its promotion is not done yet still says the old timeline: pg_rewind would find nothing to do.
+        // Up to 15 a source whose first checkpoint after its promotion is not done yet still says the old timeline: pg_rewind would find
+        // nothing to do.
         await using (var connection = await link.OpenAsync(cancellationToken))
         {
             if (await PostgresConnection.ScalarAsync(connection, "SELECT pg_is_in_recovery()", cancellationToken) == "True")
             {
-                throw new PgClusterException(Reason.PostgresUnavailable, $"{link.Upstream.Name} is a standby: a rewind needs a primary as its source.");
+                throw new PgClusterException(
+                    Reason.PostgresUnavailable, $"{link.Upstream.Name} is a standby: a rewind needs a primary as its source.");
             }
 
             await PostgresConnection.ScalarAsync(connection, "CHECKPOINT", cancellationToken);
@@ -53,7 +57,8 @@ internal sealed class PgRewind(
             _work.Enter(RewindPhase.Recovering, owner);
         }
 
-        // Cut short, it is no standby that can be started: its agent has to bring it back anew. Not before the phase stands there, or it would look like a primary that was shut down.
+        // Cut short, it is no standby that can be started: its agent has to bring it back anew. Not before the phase stands there, or it
+        // would look like a primary that was shut down.
         _mark.Set();
 
         if (_work.Phase == RewindPhase.Recovering)
@@ -86,11 +91,15 @@ internal sealed class PgRewind(
         return changed;
     }
 
-    /// <summary>The saved files that only this node has, the most valuable first; null unless pg_rewind may have changed the data directory.</summary>
+    /// <summary>
+    /// The saved files that only this node has, the most valuable first; null unless pg_rewind may have changed the data directory.
+    /// </summary>
     internal static IReadOnlyList<string>? DiscardedFiles(RewindWork work)
     {
         return work.Phase is not (RewindPhase.Rewinding or RewindPhase.Rewound) || !Directory.Exists(work.Wal) ? null
-            : [.. (File.Exists(work.Discarded) ? File.ReadAllLines(work.Discarded) : Directory.GetFiles(work.Wal).Order(StringComparer.Ordinal).ToArray())
+            : [.. (File.Exists(work.Discarded)
+                ? File.ReadAllLines(work.Discarded)
+                : Directory.GetFiles(work.Wal).Order(StringComparer.Ordinal).ToArray())
                 .Select(name => Path.Combine(work.Wal, Path.GetFileName(name))).Where(File.Exists)];
     }
 
@@ -121,22 +130,24 @@ internal sealed class PgRewind(
 
     private async Task ShutDownCleanAsync(CancellationToken cancellationToken)
     {
-        // A server that was shut down during crash recovery has no minimum recovery point: pg_rewind would miss its WAL after the checkpoint.
+        // A server that was shut down during crash recovery has no minimum recovery point: pg_rewind would miss its WAL after the
+        // checkpoint.
         var (control, minRecovery, _, _, _, _) = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken);
         if (control.State == ControlState.ShutDown || (control.IsClean && minRecovery != Lsn.Zero))
         {
             return;
         }
 
-        // pg_rewind would do the same, but not for a crashed standby: a stand-alone server refuses to be one. Its WAL goes beyond the fork, and
-        // all of that is taken back right after.
+        // pg_rewind would do the same, but not for a crashed standby: a stand-alone server refuses to be one. Its WAL goes beyond the fork,
+        // and all of that is taken back right after.
         DurableFile.Delete(Path.Combine(dataDirectory, "standby.signal"));
         DurableFile.Delete(Path.Combine(dataDirectory, "recovery.signal"));
         try
         {
             // Its lock file keeps other servers from starting meanwhile.
             await tools.RunAsync(
-                "postgres", ["--single", .. _serverArguments, "-D", dataDirectory, "template1"], new Dictionary<string, string?>(), cancellationToken);
+                "postgres", ["--single", .. _serverArguments, "-D", dataDirectory, "template1"], new Dictionary<string, string?>(),
+                cancellationToken);
         }
         finally
         {
@@ -157,7 +168,8 @@ internal sealed class PgRewind(
 
         PrivateDirectory.Create(_work.Wal, owner);
         var discarded = own.FilesMissingFrom(upstream);
-        DurableFile.Write(_work.Discarded, string.Join('\n', discarded.Select(Path.GetFileName)), UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
+        DurableFile.Write(
+            _work.Discarded, string.Join('\n', discarded.Select(Path.GetFileName)), UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
         foreach (var segment in own.SegmentsSinceCheckpointBefore(fork).Union(discarded, StringComparer.Ordinal))
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -177,7 +189,8 @@ internal sealed class PgRewind(
         {
             throw new PgClusterException(
                 Reason.PostgresUnavailable,
-                $"A rewind of '{dataDirectory}' was cut short, and {link.Upstream.Name} does not continue the timeline it was to follow then: it has to be cloned.");
+                $"A rewind of '{dataDirectory}' was cut short, and {link.Upstream.Name} does not continue the timeline it was to follow "
+                    + $"then: it has to be cloned.");
         }
     }
 
@@ -208,7 +221,9 @@ internal sealed class PgRewind(
 
         // It learned to look for the configuration elsewhere in version 15.
         var canAsk = _configFile.Length == 0 || PostgresBinaries.ReadMajor(dataDirectory) >= 15;
-        string[] archive = canAsk && await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken) ? ["--restore-target-wal", .. _configFile] : [];
+        string[] archive = canAsk && await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken)
+            ? ["--restore-target-wal", .. _configFile]
+            : [];
         await tools.CopyAsync(
             "pg_rewind",
             ["--target-pgdata=" + dataDirectory, "--source-server=" + source, "--no-ensure-shutdown", .. archive],

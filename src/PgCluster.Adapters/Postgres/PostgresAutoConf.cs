@@ -3,8 +3,8 @@ using System.Text;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// postgresql.auto.conf, the file ALTER SYSTEM writes, edited without a server: one has to be a standby before it is started. Comments and settings
-/// of others stay as they are.
+/// postgresql.auto.conf, the file ALTER SYSTEM writes, edited without a server: one has to be a standby before it is started. Comments and
+/// settings of others stay as they are.
 /// </summary>
 internal sealed class PostgresAutoConf
 {
@@ -109,7 +109,8 @@ internal sealed class PostgresAutoConf
     private static string Line(string name, string value) =>
         $"{name} = '{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
 
-    private static bool IsSetting(string line, string name, string value) => IsSetting(line, name) && ReadValue(line, NameLength(line)) == value;
+    private static bool IsSetting(string line, string name, string value) =>
+        IsSetting(line, name) && ReadValue(line, NameLength(line)) == value;
 
     private static bool IsSetting(string line, string name)
     {
@@ -130,7 +131,9 @@ internal sealed class PostgresAutoConf
         return at;
     }
 
-    /// <summary>The value behind a name, as PostgreSQL's own reader takes it: the equals sign is optional, quotes double, backslashes escape.</summary>
+    /// <summary>
+    /// The value behind a name, as PostgreSQL's own reader takes it: the equals sign is optional, quotes double, backslashes escape.
+    /// </summary>
     private static string ReadValue(string line, int at)
     {
         var rest = line.AsSpan(at).TrimStart();

@@ -6,9 +6,9 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// SQL on one server, for short statements. Few pooled connections keep a look at the server under a few milliseconds; a restart breaks all of them,
-/// so a statement that meets a broken one throws the pool away and tries once more: every statement here can be repeated. Not where the postmaster is gone:
-/// while its listening sockets are held (<see cref="ListenerHold"/>) a new connection would hang.
+/// SQL on one server, for short statements. Few pooled connections keep a look at the server under a few milliseconds; a restart breaks all
+/// of them, so a statement that meets a broken one throws the pool away and tries once more: every statement here can be repeated. Not
+/// where the postmaster is gone: while its listening sockets are held (<see cref="ListenerHold"/>) a new connection would hang.
 /// </summary>
 internal sealed class PostgresConnection : IAsyncDisposable
 {
@@ -22,7 +22,8 @@ internal sealed class PostgresConnection : IAsyncDisposable
     private readonly Func<NpgsqlDataSource>? _withoutTls;
 
     internal PostgresConnection(
-        LocalPostgresOptions options, TimeProvider time, ILogger logger, string applicationName = ApplicationName, string? passFile = null, Func<bool>? isGone = null, bool isElsewhere = false)
+        LocalPostgresOptions options, TimeProvider time, ILogger logger, string applicationName = ApplicationName, string? passFile = null,
+        Func<bool>? isGone = null, bool isElsewhere = false)
     {
         _options = options;
         _isGone = isGone;
@@ -98,7 +99,9 @@ internal sealed class PostgresConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>The first column of the first row; null when there is none. Throws what Npgsql throws, or <see cref="TimeoutException"/>.</summary>
+    /// <summary>
+    /// The first column of the first row; null when there is none. Throws what Npgsql throws, or <see cref="TimeoutException"/>.
+    /// </summary>
     internal async Task<string?> ScalarAsync(string sql, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var deadline = new TimeLimit(timeout, _time, cancellationToken);
@@ -134,7 +137,8 @@ internal sealed class PostgresConnection : IAsyncDisposable
 
         // Text, numbers and booleans only: nothing to ask pg_type about on each new connection.
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
-        builder.UsePhysicalConnectionInitializer(_ => throw new NotSupportedException("connections are opened asynchronously"), OwnSession.CompleteAsync);
+        builder.UsePhysicalConnectionInitializer(
+            _ => throw new NotSupportedException("connections are opened asynchronously"), OwnSession.CompleteAsync);
         return builder.Build();
     }
 
@@ -148,7 +152,8 @@ internal sealed class PostgresConnection : IAsyncDisposable
         {
             return await _source.OpenConnectionAsync(cancellationToken);
         }
-        catch (NpgsqlException e) when (_withoutTls is not null && e.Message.StartsWith("SSL connection requested", StringComparison.Ordinal))
+        catch (NpgsqlException e)
+            when (_withoutTls is not null && e.Message.StartsWith("SSL connection requested", StringComparison.Ordinal))
         {
             await using (var plain = _withoutTls())
             {
@@ -170,7 +175,8 @@ internal sealed class PostgresConnection : IAsyncDisposable
                 {
                     return await ScalarAsync(connection, sql, cancellationToken);
                 }
-                catch (NpgsqlException e) when (attempt == 1 && (connection.FullState & ConnectionState.Open) == 0 && _isGone?.Invoke() != true)
+                catch (NpgsqlException e)
+                    when (attempt == 1 && (connection.FullState & ConnectionState.Open) == 0 && _isGone?.Invoke() != true)
                 {
                     PostgresLog.Reconnecting(_logger, _options.NodeName, e);
                     _source.Clear();

@@ -5,10 +5,12 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>What the local server's keeper logs; events 3000 to 3099.</summary>
 internal static partial class PostgresLog
 {
-    [LoggerMessage(3000, LogLevel.Information, "PostgreSQL of {Node} started, postmaster {Pid}, accepting connections after {ElapsedMs} ms")]
+    [LoggerMessage(
+        3000, LogLevel.Information, "PostgreSQL of {Node} started, postmaster {Pid}, accepting connections after {ElapsedMs} ms")]
     internal static partial void Started(ILogger logger, string node, int pid, long elapsedMs);
 
-    [LoggerMessage(3001, LogLevel.Information, "PostgreSQL of {Node} stopped ({Mode}) after {ElapsedMs} ms, clean {Clean}, checkpoint {Checkpoint}")]
+    [LoggerMessage(
+        3001, LogLevel.Information, "PostgreSQL of {Node} stopped ({Mode}) after {ElapsedMs} ms, clean {Clean}, checkpoint {Checkpoint}")]
     internal static partial void Stopped(ILogger logger, string node, string mode, long elapsedMs, bool clean, string checkpoint);
 
     [LoggerMessage(3002, LogLevel.Information, "PostgreSQL of {Node} promoted to timeline {Timeline} after {ElapsedMs} ms")]
@@ -26,7 +28,9 @@ internal static partial class PostgresLog
     [LoggerMessage(3006, LogLevel.Debug, "PostgreSQL of {Node}: a pooled connection was broken, trying once more with a new one")]
     internal static partial void Reconnecting(ILogger logger, string node, Exception exception);
 
-    [LoggerMessage(3007, LogLevel.Information, "PostgreSQL of {Node} is off its upstream after {ElapsedMs} ms: timeline {Timeline}, received {Received}, replayed {Replayed}")]
+    [LoggerMessage(
+        3007, LogLevel.Information,
+        "PostgreSQL of {Node} is off its upstream after {ElapsedMs} ms: timeline {Timeline}, received {Received}, replayed {Replayed}")]
     internal static partial void Detached(ILogger logger, string node, int timeline, string received, string replayed, long elapsedMs);
 
     internal static void Rewound(ILogger logger, string node, string upstream, bool changed, string kept, long elapsedMs)
@@ -72,13 +76,21 @@ internal static partial class PostgresLog
     [LoggerMessage(3010, LogLevel.Information, "PostgreSQL of {Node} made as database system {System} after {ElapsedMs} ms")]
     internal static partial void Made(ILogger logger, string node, string system, long elapsedMs);
 
-    [LoggerMessage(3011, LogLevel.Information, "PostgreSQL of {Node}: should its postmaster die, connections are refused until its poolers are paused: its listening sockets cannot be held, {Why}")]
+    [LoggerMessage(
+        3011, LogLevel.Information,
+        "PostgreSQL of {Node}: should its postmaster die, connections are refused until its poolers are paused: "
+            + "its listening sockets cannot be held, {Why}")]
     internal static partial void NotHeld(ILogger logger, string node, string why);
 
-    [LoggerMessage(3012, LogLevel.Warning, "PostgreSQL of {Node}: ended {Count} sessions that kept it from replaying beyond {Replayed}, and so from its promotion")]
+    [LoggerMessage(
+        3012, LogLevel.Warning,
+        "PostgreSQL of {Node}: ended {Count} sessions that kept it from replaying beyond {Replayed}, and so from its promotion")]
     internal static partial void ConflictsEnded(ILogger logger, string node, int count, string replayed);
 
-    [LoggerMessage(3013, LogLevel.Warning, "PostgreSQL of {Node}: {Setting} raised from {Has} to {Needs} in postgresql.auto.conf, because a standby must not have less than its primary")]
+    [LoggerMessage(
+        3013, LogLevel.Warning,
+        "PostgreSQL of {Node}: {Setting} raised from {Has} to {Needs} in postgresql.auto.conf, because a standby must not have less "
+            + "than its primary")]
     internal static partial void Raised(ILogger logger, string node, string setting, long has, long needs);
 
     [LoggerMessage(3014, LogLevel.Information, "PostgreSQL of {Node}: what is unlogged in database {Database} is not known: {Why}")]
@@ -100,13 +112,16 @@ internal static partial class PostgresLog
     internal static partial void Inherited(ILogger logger, string node, int count);
 
     [LoggerMessage(3054, LogLevel.Warning,
-        "PostgreSQL of {Node}: marked {File} as archived, because archive_command refuses it and accepts other files; no restore_command verified it")]
+        "PostgreSQL of {Node}: marked {File} as archived, because archive_command refuses it and accepts other files; "
+            + "no restore_command verified it")]
     internal static partial void RefusalAccepted(ILogger logger, string node, string file);
 
     [LoggerMessage(3055, LogLevel.Error, "PostgreSQL of {Node}: the WAL archive may have a gap: {Gap}. Take a new base backup")]
     internal static partial void ArchiveGap(ILogger logger, string node, string gap);
 
-    [LoggerMessage(3056, LogLevel.Information, "PostgreSQL of {Node}: terminated the archiver after the shutdown checkpoint; its WAL is archived later")]
+    [LoggerMessage(
+        3056, LogLevel.Information,
+        "PostgreSQL of {Node}: terminated the archiver after the shutdown checkpoint; its WAL is archived later")]
     internal static partial void ArchiverEnded(ILogger logger, string node);
 
     [LoggerMessage(3057, LogLevel.Warning, "PostgreSQL of {Node}: discarded WAL is not kept in full: {Why}")]

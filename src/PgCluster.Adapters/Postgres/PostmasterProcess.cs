@@ -68,7 +68,8 @@ internal sealed class PostmasterProcess(
             await (mode switch
             {
                 ShutdownMode.UntilCheckpoint =>
-                    ShutdownCheckpoint.WaitAsync(postmaster, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken),
+                    ShutdownCheckpoint.WaitAsync(
+                        postmaster, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken),
                 ShutdownMode.Fast => WaitForExitWithoutArchiverAsync(postmaster, cancellationToken),
                 _ => tracker.WaitForExitAsync(postmaster, cancellationToken),
             });
@@ -82,7 +83,9 @@ internal sealed class PostmasterProcess(
         }
 
         db.Forget();
-        PostgresLog.Stopped(server.Logger, server.Options.NodeName, mode.ToString(), server.ElapsedMs(began), control.IsClean, control.CheckpointLsn.ToString());
+        PostgresLog.Stopped(
+            server.Logger, server.Options.NodeName, mode.ToString(), server.ElapsedMs(began), control.IsClean,
+            control.CheckpointLsn.ToString());
         return control.ToShutdown();
     }
 
@@ -99,7 +102,8 @@ internal sealed class PostmasterProcess(
         db.Forget();
     }
 
-    public string? ReadCheckpointProgress() => tracker.Find() is { } postmaster ? ShutdownCheckpoint.ReadProgress(postmaster, server.Time) : null;
+    public string? ReadCheckpointProgress() =>
+        tracker.Find() is { } postmaster ? ShutdownCheckpoint.ReadProgress(postmaster, server.Time) : null;
 
     internal void LetGoOfListeners()
     {
@@ -133,7 +137,8 @@ internal sealed class PostmasterProcess(
                 if (file.Port != server.Options.Port)
                 {
                     throw server.Unavailable(string.Create(
-                        CultureInfo.InvariantCulture, $"listens on port {file.Port}, but the cluster's configuration says {server.Options.Port}"));
+                        CultureInfo.InvariantCulture,
+                        $"listens on port {file.Port}, but the cluster's configuration says {server.Options.Port}"));
                 }
 
                 try
@@ -148,7 +153,8 @@ internal sealed class PostmasterProcess(
                 }
                 catch (Exception e) when (e is NpgsqlException or TimeoutException)
                 {
-                    // It says ready a moment before it answers, and on a busy machine an answer takes its time: the caller's token is the budget.
+                    // It says ready a moment before it answers, and on a busy machine an answer takes its time: the caller's token is the
+                    // budget.
                 }
             }
 
@@ -163,7 +169,8 @@ internal sealed class PostmasterProcess(
     {
         if (server.Rewinding().Phase is { } phase and not RewindPhase.None)
         {
-            throw server.Unavailable($"must not be started: a rewind of its data directory did not come to its end ({phase}). Rewind it again, or clone it");
+            throw server.Unavailable(
+                $"must not be started: a rewind of its data directory did not come to its end ({phase}). Rewind it again, or clone it");
         }
 
         LetGoOfListeners();
@@ -185,12 +192,15 @@ internal sealed class PostmasterProcess(
         db.Forget();
         _logOffset = LogTail.Length(server.Options.LogFile);
         var process = await DetachedProcess.StartAsync(
-            new ProgramCommand(Path.Combine(server.FindBinDirectory(), "postgres"), ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments])
+            new ProgramCommand(
+                Path.Combine(server.FindBinDirectory(), "postgres"),
+                ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments])
             {
                 Account = server.Owner,
                 WorkingDirectory = "/",
 
-                // An agent may run ahead of others (Nice= of its unit), so that it is not slow when they keep the machine busy; its server may not.
+                // An agent may run ahead of others (Nice= of its unit), so that it is not slow when they keep the machine busy; its server
+                // may not.
                 Niceness = -Math.Min(0, ProcessStat.Read(System.Environment.ProcessId)?.Niceness ?? 0),
 
                 // PostgreSQL would tell systemd of its own starts and stops in this service's name.
@@ -207,12 +217,15 @@ internal sealed class PostmasterProcess(
         return identity;
     }
 
-    /// <summary>Only the archiver process is killed. Its command runs to its end, because a killed one may leave half a file in the archive.</summary>
+    /// <summary>
+    /// Only the archiver process is killed. Its command runs to its end, because a killed one may leave half a file in the archive.
+    /// </summary>
     private async Task WaitForExitWithoutArchiverAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
     {
         var exit = tracker.WaitForExitAsync(postmaster, cancellationToken);
         var archiver = await ShutdownCheckpoint
-            .WaitForAllButArchiverAsync(postmaster, exit, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken);
+            .WaitForAllButArchiverAsync(
+                postmaster, exit, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken);
         if (archiver?.Signal(UnixSignal.Kill) == true)
         {
             PostgresLog.ArchiverEnded(server.Logger, server.Options.NodeName);
@@ -235,6 +248,9 @@ internal sealed class PostmasterProcess(
         // An error goes to callers and into etcd, and a log has the statements of clients.
         var log = LogTail.Read(server.Options.LogFile, _logOffset);
         PostgresLog.DiedStarting(server.Logger, server.Options.NodeName, log);
-        return server.Unavailable(string.Create(CultureInfo.InvariantCulture, $"ended while it was starting (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\nIts log is {server.Options.LogFile}"));
+        return server.Unavailable(string.Create(
+            CultureInfo.InvariantCulture,
+            $"ended while it was starting (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\n"
+                + $"Its log is {server.Options.LogFile}"));
     }
 }

@@ -7,9 +7,9 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>Everything an agent wants to know of a running server, in one statement and one answer.</summary>
 internal static class ProbeQuery
 {
-    // A whole row becomes JSON where a column came with a later version (pg_replication_slots, 17): naming it would fail before. Failover is how
-    // a primary marks a slot that its standbys copy; synced is how a standby marks its copy.
-    // While a standby streams its receiver says the timeline, and a long list of segments is not read.
+    // A whole row becomes JSON where a column came with a later version (pg_replication_slots, 17): naming it would fail before. Failover
+    // is how a primary marks a slot that its standbys copy; synced is how a standby marks its copy. While a standby streams its receiver
+    // says the timeline, and a long list of segments is not read.
     internal const string Sql = $"""
         SELECT json_build_object(
           'recovery', r.recovery,
@@ -74,16 +74,24 @@ internal static class ProbeQuery
         var values = document.RootElement;
         return status with
         {
-            PendingSettings = [.. status.PendingSettings.Select(s => s with { NewValue = values.TryGetProperty(s.Name, out var value) ? value.GetString() : null })],
+            PendingSettings =
+            [
+                .. status.PendingSettings.Select(
+                    s => s with { NewValue = values.TryGetProperty(s.Name, out var value) ? value.GetString() : null })
+            ],
         };
     }
 
     /// <summary>Adds to a standby that does not stream what it has received before it was started.</summary>
-    internal static PostgresStatus WithUnreplayed(PostgresStatus status, string json, UnreplayedWal wal, CancellationToken cancellationToken)
+    internal static PostgresStatus WithUnreplayed(
+        PostgresStatus status, string json, UnreplayedWal wal, CancellationToken cancellationToken)
     {
         using var document = JsonDocument.Parse(json);
-        var end = wal.FindEnd(document.RootElement.GetProperty("unreplayed"), status.Timeline, status.ReplayLsn ?? Lsn.Zero, cancellationToken);
-        return end > status.Lsn ? status with { Lsn = end, Evidence = $"{status.Evidence}, has WAL up to {end} from before its start" } : status;
+        var end = wal.FindEnd(
+            document.RootElement.GetProperty("unreplayed"), status.Timeline, status.ReplayLsn ?? Lsn.Zero, cancellationToken);
+        return end > status.Lsn
+            ? status with { Lsn = end, Evidence = $"{status.Evidence}, has WAL up to {end} from before its start" }
+            : status;
     }
 
     internal static PostgresStatus Parse(string json, int postmasterPid)
@@ -111,8 +119,13 @@ internal static class ProbeQuery
             SlotWalKeepMegabytes = settings.GetProperty("slot_keep").GetInt32(),
             HotStandbyLimits = settings.GetProperty("limits").EnumerateObject().ToDictionary(
                 s => s.Name, s => long.Parse(s.Value.GetString()!, CultureInfo.InvariantCulture), StringComparer.Ordinal),
-            ReplicationSettings = settings.GetProperty("replication").EnumerateObject().ToDictionary(s => s.Name, s => s.Value.GetString()!, StringComparer.Ordinal),
-            PendingSettings = [.. Rows(settings, "pending").Select(s => new PendingSetting(s.GetProperty("name").GetString()!, s.GetProperty("value").GetString() ?? "", null))],
+            ReplicationSettings = settings.GetProperty("replication").EnumerateObject()
+                .ToDictionary(s => s.Name, s => s.Value.GetString()!, StringComparer.Ordinal),
+            PendingSettings =
+            [
+                .. Rows(settings, "pending")
+                    .Select(s => new PendingSetting(s.GetProperty("name").GetString()!, s.GetProperty("value").GetString() ?? "", null))
+            ],
             ArchiveBacklog = archiving?.GetProperty("waiting").GetInt32() ?? 0,
             ArchiveWaitSeconds = archiving is { } archiver ? ReadDouble(archiver, "wait") : null,
             ArchiverFailing = archiving?.GetProperty("failing").GetBoolean() ?? false,
@@ -157,8 +170,13 @@ internal static class ProbeQuery
             ReplayLagSeconds = position is { } at && replayed < at ? ReadDouble(root, "replay_age") : streaming ? 0 : null,
             UpstreamAddress = upstream,
             Evidence = streaming
-                ? string.Create(CultureInfo.InvariantCulture, $"streams from {upstream ?? "a Unix socket"} on timeline {timeline}, received {position}, replayed {replayed}")
-                : string.Create(CultureInfo.InvariantCulture, $"does not stream (WAL receiver {receiverStatus ?? "not running"}), timeline {timeline}, received {position}, replayed {replayed}"),
+                ? string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"streams from {upstream ?? "a Unix socket"} on timeline {timeline}, received {position}, replayed {replayed}")
+                : string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"does not stream (WAL receiver {receiverStatus ?? "not running"}), timeline {timeline}, received {position}, "
+                        + $"replayed {replayed}"),
         };
     }
 

@@ -11,7 +11,9 @@ internal sealed class ProgramWatch(TimeProvider time)
 
     private Installed? _installed;
 
-    /// <summary>Null while the running program is the installed one. Never waits: the new version is unknown until it has been read.</summary>
+    /// <summary>
+    /// Null while the running program is the installed one. Never waits: the new version is unknown until it has been read.
+    /// </summary>
     /// <param name="running">server_version.</param>
     /// <param name="owner">Who runs the new program; null for this process's own user.</param>
     internal PendingSetting? Read(int postmaster, string? running, OsAccount? owner)

@@ -19,7 +19,11 @@ internal sealed class RejoinInspection(
 
             // Half a swap says nothing of where the node's files lie: the copy asks again when it has taken that back.
             node = server.Swap().IsCutShort ? node
-                : node with { CopyObstacle = CopyObstacle.Of(CopyPlace.Find(server.Options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken))) };
+                : node with
+                {
+                    CopyObstacle = CopyObstacle.Of(
+                        CopyPlace.Find(server.Options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken)))
+                };
             if (node is { HasData: false, CopyObstacle: null } && await obstacles.NeedsOwnConfigurationAsync(link, cancellationToken))
             {
                 node = node with { CopyObstacle = await obstacles.FindConfigurationObstacleAsync(cancellationToken) };
@@ -37,7 +41,8 @@ internal sealed class RejoinInspection(
             return new RejoinNode { HasData = false };
         }
 
-        var control = await ControlData.ReadAsync(server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+        var control = await ControlData.ReadAsync(
+            server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
         var status = await probe.ReadAsync(cancellationToken);
         var node = new RejoinNode
         {
@@ -67,9 +72,13 @@ internal sealed class RejoinInspection(
         return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
     }
 
-    /// <summary>What takes a while to find out, and is asked for only where it decides: a server that runs may have more on disk than it has replayed, and an archive what its upstream has not.</summary>
+    /// <summary>
+    /// What takes a while to find out, and is asked for only where it decides: a server that runs may have more on disk than it has
+    /// replayed, and an archive what its upstream has not.
+    /// </summary>
     private async Task<Lsn?> FindNextWalAsync(RejoinNode node, CancellationToken cancellationToken) =>
         await server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken) ? null
             : !node.Running ? node.NextWal
-            : OwnWal.Read(server.Options.DataDirectory, await ControlData.ReadAsync(server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).End;
+            : OwnWal.Read(server.Options.DataDirectory, await ControlData.ReadAsync(
+                server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).End;
 }

@@ -5,8 +5,8 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Runs PostgreSQL's programs on a data directory that is being made, rewound or cloned. They go on when the agent that started them dies, so each carries a mark,
-/// and the next agent ends it before it touches the directory.
+/// Runs PostgreSQL's programs on a data directory that is being made, rewound or cloned. They go on when the agent that started them dies,
+/// so each carries a mark, and the next agent ends it before it touches the directory.
 /// </summary>
 internal sealed class RejoinTools(string node, string dataDirectory, string binDirectory, OsAccount? owner, TimeProvider time)
 {
@@ -39,7 +39,8 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
             Reason.PostgresUnavailable,
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"'{program}' failed on PostgreSQL of {node} with exit code {result.ExitCode}:\n{string.Join('\n', lines.TakeLast(QuotedLines))}"))
+                $"'{program}' failed on PostgreSQL of {node} with exit code {result.ExitCode}:\n"
+                    + $"{string.Join('\n', lines.TakeLast(QuotedLines))}"))
         {
             Target = node,
         };
@@ -64,7 +65,9 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
         });
 
     /// <summary>Whether the server can get WAL from an archive.</summary>
-    /// <param name="configuration">postgres' arguments that name its configuration file, where that lies elsewhere than in the data directory.</param>
+    /// <param name="configuration">
+    /// postgres' arguments that name its configuration file, where that lies elsewhere than in the data directory.
+    /// </param>
     internal async Task<bool> HasRestoreCommandAsync(IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
         (await ReadSettingAsync("restore_command", configuration, cancellationToken)).Length > 0;
 
@@ -72,7 +75,9 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
     /// <param name="name">The setting.</param>
     /// <param name="configuration">See <see cref="HasRestoreCommandAsync"/>.</param>
     internal async Task<string> ReadSettingAsync(string name, IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
-        (await RunAsync("postgres", ["-D", dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken)).Trim();
+        (await RunAsync(
+            "postgres", ["-D", dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken))
+            .Trim();
 
     /// <summary>Ends what an agent that died left running on this data directory.</summary>
     internal async Task EndLeftoversAsync(CancellationToken cancellationToken)

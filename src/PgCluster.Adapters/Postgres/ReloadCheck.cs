@@ -30,7 +30,9 @@ internal static class ReloadCheck
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Null when the session has all these values; otherwise which one it lacks, and why. Values may be secret and are not named.</summary>
+    /// <summary>
+    /// Null when the session has all these values; otherwise which one it lacks, and why. Values may be secret and are not named.
+    /// </summary>
     /// <param name="reload">Writes the settings again and signals the server: an earlier reload may have been ignored.</param>
     internal static async Task<string?> FindIgnoredAsync(
         NpgsqlConnection connection, IReadOnlyDictionary<string, string> settings, Func<Task> reload, TimeProvider time,

@@ -3,8 +3,9 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Sessions that keep a standby from replaying: it waits for them for max_standby_streaming_delay, which may be for ever, and a promotion waits with it. They are ended as PostgreSQL does it after that
-/// time: a statement is cancelled, a transaction in which nothing runs goes with its session.
+/// Sessions that keep a standby from replaying: it waits for them for max_standby_streaming_delay, which may be for ever, and a promotion
+/// waits with it. They are ended as PostgreSQL does it after that time: a statement is cancelled, a transaction in which nothing runs goes
+/// with its session.
 /// </summary>
 internal static class ReplayConflict
 {
@@ -29,9 +30,12 @@ internal static class ReplayConflict
     /// <summary>Ends those that replay waits for now. Where it waits, and how many there were; null when it waits for nobody.</summary>
     /// <param name="connection">To the standby.</param>
     /// <param name="inVain">True when cancelling was not enough: a session that waits for its client to read does not hear of it.</param>
-    internal static async Task<(Lsn Replayed, int Ended)?> EndAsync(NpgsqlConnection connection, bool inVain, CancellationToken cancellationToken) =>
+    internal static async Task<(Lsn Replayed, int Ended)?> EndAsync(
+        NpgsqlConnection connection, bool inVain, CancellationToken cancellationToken) =>
         (await PostgresConnection.ScalarAsync(
-            connection, inVain ? Sql.Replace("pg_cancel_backend", "pg_terminate_backend", StringComparison.Ordinal) : Sql, cancellationToken))?.Split(' ') is [var replayed, var ended]
+            connection, inVain ? Sql.Replace("pg_cancel_backend", "pg_terminate_backend", StringComparison.Ordinal) : Sql,
+            cancellationToken))
+            ?.Split(' ') is [var replayed, var ended]
             ? (Lsn.Parse(replayed), int.Parse(ended, System.Globalization.CultureInfo.InvariantCulture))
             : null;
 }

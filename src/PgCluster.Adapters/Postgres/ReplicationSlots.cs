@@ -73,7 +73,8 @@ internal sealed class ReplicationSlots
     {
         var slot = $"'{change.Slot.Replace("'", "''", StringComparison.Ordinal)}'";
         var idle = $"s.slot_name = {slot} AND s.slot_type = 'physical' AND NOT s.active";
-        const string Anchor = $"a.slot_name = '{SlotName.Anchor}' AND a.restart_lsn IS NOT NULL AND a.xmin IS NULL AND a.catalog_xmin IS NULL";
+        const string Anchor =
+            $"a.slot_name = '{SlotName.Anchor}' AND a.restart_lsn IS NOT NULL AND a.xmin IS NULL AND a.catalog_xmin IS NULL";
         return change switch
         {
             // Starting from the anchor completes a ClearXmin that was interrupted after its drop.

@@ -58,7 +58,9 @@ internal sealed class ReplicationTrial(string psql, string dataDirectory, OsAcco
         // A WAL receiver overrides dbname in the same way; the password file is searched for that name.
         var arguments = info.With("password", "").With("replication", "true").With("dbname", "replication")
             .With("application_name", ApplicationName)
-            .With("connect_timeout", info["connect_timeout"] ?? (NodeInspection.StepTimeout.TotalSeconds / 2).ToString(CultureInfo.InvariantCulture));
+            .With(
+                "connect_timeout",
+                info["connect_timeout"] ?? (NodeInspection.StepTimeout.TotalSeconds / 2).ToString(CultureInfo.InvariantCulture));
         var environment = new Dictionary<string, string?> { ["LC_ALL"] = "C" };
         if (info["password"] is { Length: > 0 } password)
         {

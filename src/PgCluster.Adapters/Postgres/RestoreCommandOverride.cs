@@ -22,7 +22,8 @@ internal sealed class RestoreCommandOverride(ServerInstance server, ServerSql db
 
     internal async Task<bool> SuspendAsync(CancellationToken cancellationToken)
     {
-        const string Sql = $"{HasRestoreCommandSql} AND (NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'))";
+        const string Sql =
+            $"{HasRestoreCommandSql} AND (NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'))";
         if (await db.AskIfRunningAsync(Sql, cancellationToken) != "True")
         {
             return false;

@@ -3,8 +3,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What a rewind keeps outside the data directory until it has come to its end: how far it is, the node's own configuration, and the WAL it needs to be
-/// repeated. It cannot be inside: pg_rewind removes from there whatever the source does not have.
+/// What a rewind keeps outside the data directory until it has come to its end: how far it is, the node's own configuration, and the WAL it
+/// needs to be repeated. It cannot be inside: pg_rewind removes from there whatever the source does not have.
 /// </summary>
 internal sealed class RewindWork
 {

@@ -86,7 +86,8 @@ internal sealed class ServerArchive(
         static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
     }
 
-    internal async Task<PostgresStatus> WithArchiveAsync(PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
+    internal async Task<PostgresStatus> WithArchiveAsync(
+        PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
     {
         if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Queue: { } queue } archiving)
         {
@@ -103,7 +104,8 @@ internal sealed class ServerArchive(
     }
 
     /// <summary>Before the promotion: the first checkpoint after it may remove every segment that is marked as archived.</summary>
-    internal async Task InheritUnarchivedWalAsync(ProcessIdentity postmaster, NpgsqlConnection connection, CancellationToken cancellationToken)
+    internal async Task InheritUnarchivedWalAsync(
+        ProcessIdentity postmaster, NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Always: false, Queue: { } queue })
         {
@@ -125,7 +127,8 @@ internal sealed class ServerArchive(
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
             // Clients wait for the promotion.
-            PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, $"the unarchived WAL of the former primary could not be queued: {e.Message}");
+            PostgresLog.ArchiveGap(
+                server.Logger, server.Options.NodeName, $"the unarchived WAL of the former primary could not be queued: {e.Message}");
         }
     }
 
@@ -167,7 +170,9 @@ internal sealed class ServerArchive(
         }
     }
 
-    /// <summary>The archive's copy may be cut short by the crash of the former primary: restore_command, if there is one, verifies it.</summary>
+    /// <summary>
+    /// The archive's copy may be cut short by the crash of the former primary: restore_command, if there is one, verifies it.
+    /// </summary>
     private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
     {
         var command = await server.Tools().ReadSettingAsync("restore_command", server.ConfigArguments, cancellationToken);
@@ -181,11 +186,13 @@ internal sealed class ServerArchive(
         {
             PostgresLog.RefusalAccepted(server.Logger, server.Options.NodeName, file);
         }
-        else if (!await ArchivedCopy.MatchesAsync(server.Options.DataDirectory, file, command, server.Owner, server.Time, cancellationToken))
+        else if (!await ArchivedCopy.MatchesAsync(
+            server.Options.DataDirectory, file, command, server.Owner, server.Time, cancellationToken))
         {
             var kept = server.Kept().Keep([server.InData(Path.Combine("pg_wal", file))], move: false);
             PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, queue.RecordGap(
-                $"archive_command refuses {file}, and restore_command does not return an identical file{(kept is null ? "" : $"; a copy is in {kept}")}"));
+                $"archive_command refuses {file}, and restore_command does not return an identical "
+                    + $"file{(kept is null ? "" : $"; a copy is in {kept}")}"));
         }
 
         queue.MarkArchived(file);
@@ -201,7 +208,9 @@ internal sealed class ServerArchive(
         }
 
         var row = (await db.ScalarAsync(Sql, cancellationToken))!.Split(' ');
-        var queue = row[0] == "off" ? null : new ArchiveQueue(server.Options.DataDirectory, long.Parse(row[1], CultureInfo.InvariantCulture), server.Owner);
+        var queue = row[0] == "off"
+            ? null
+            : new ArchiveQueue(server.Options.DataDirectory, long.Parse(row[1], CultureInfo.InvariantCulture), server.Owner);
         return _archiving = new Archiving(postmaster, row[0] == "always", queue);
     }
 

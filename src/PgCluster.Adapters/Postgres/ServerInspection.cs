@@ -12,9 +12,11 @@ internal sealed class ServerInspection(
 {
     public async Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken)
     {
-        const string Databases = "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
+        const string Databases =
+            "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
 
-        // pg_relation_size waits for a lock on the table; without a limit the session would stay in that queue after the agent has given up.
+        // pg_relation_size waits for a lock on the table; without a limit the session would stay in that queue after the agent has given
+        // up.
         const string Unlogged = """
             SET lock_timeout = '250ms';
             SELECT string_agg(format('%s.%I.%I', current_database(), n.nspname, c.relname), E'\n' ORDER BY n.nspname, c.relname)
@@ -96,7 +98,9 @@ internal sealed class ServerInspection(
         }
     }
 
-    /// <summary>With -C the server program reads its configuration as at a start, and exits. Returns its messages if it rejects the files.</summary>
+    /// <summary>
+    /// With -C the server program reads its configuration as at a start, and exits. Returns its messages if it rejects the files.
+    /// </summary>
     private async Task<string?> TryStartAsync(CancellationToken cancellationToken)
     {
         var result = await server.Trial().ReadAsync("port", cancellationToken);
@@ -106,12 +110,14 @@ internal sealed class ServerInspection(
             1 => result.Error,
 
             // It has not found the files, which happens when another program starts the server with options of its own.
-            _ => throw new PgClusterException(Reason.PostgresUnavailable, $"postgres -C failed: {result.Error.Trim().ReplaceLineEndings(" ")}"),
+            _ => throw new PgClusterException(
+                Reason.PostgresUnavailable, $"postgres -C failed: {result.Error.Trim().ReplaceLineEndings(" ")}"),
         };
     }
 
     /// <summary>One after the other, because each trial occupies a WAL sender.</summary>
-    private async Task<List<ConnectionTrial>> TryUpstreamsAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken)
+    private async Task<List<ConnectionTrial>> TryUpstreamsAsync(
+        IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken)
     {
         var trials = new List<ConnectionTrial>();
         if (upstreams.Count == 0)
@@ -123,7 +129,8 @@ internal sealed class ServerInspection(
         {
             var existing = upstreamConfig.ExistingConnectionInfo(await settings.ReadAsync(cancellationToken))
                 ?? await upstreamConfig.ConnectionInForceAsync(cancellationToken);
-            var trial = new ReplicationTrial(Path.Combine(server.FindBinDirectory(), "psql"), server.Options.DataDirectory, server.Owner, server.Time);
+            var trial = new ReplicationTrial(
+                Path.Combine(server.FindBinDirectory(), "psql"), server.Options.DataDirectory, server.Owner, server.Time);
             foreach (var upstream in upstreams)
             {
                 trials.Add(await trial.RunAsync(upstream.Name, upstreamConfig.BuildConnectionInfo(existing, upstream), cancellationToken));

@@ -24,9 +24,12 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal ILogger Logger => logger;
 
-    /// <summary>Who the server runs as. A data directory that is still to be made belongs to the owner of the directory around it.</summary>
+    /// <summary>
+    /// Who the server runs as. A data directory that is still to be made belongs to the owner of the directory around it.
+    /// </summary>
     internal OsAccount? Owner => _owner ??= Directory.Exists(Options.DataDirectory) ? OsAccount.ToActAs(Options.DataDirectory)
-        : Path.GetDirectoryName(Path.GetFullPath(Path.TrimEndingDirectorySeparator(Options.DataDirectory))) is { } parent && Directory.Exists(parent)
+        : Path.GetDirectoryName(Path.GetFullPath(Path.TrimEndingDirectorySeparator(Options.DataDirectory))) is { } parent
+            && Directory.Exists(parent)
             ? OsAccount.ToActAs(parent)
             : null;
 

@@ -9,8 +9,8 @@ internal sealed class ServerLeftovers(ServerInstance server, ServerSettings sett
     private static readonly TimeSpan LeftoverPoll = TimeSpan.FromMilliseconds(10);
 
     /// <summary>
-    /// A postmaster that was killed leaves a file that PostgreSQL believes in as long as any process has that number, its own zombie included, and
-    /// backends that hold the shared memory for a moment longer. Waits for both, because a start before that fails.
+    /// A postmaster that was killed leaves a file that PostgreSQL believes in as long as any process has that number, its own zombie
+    /// included, and backends that hold the shared memory for a moment longer. Waits for both, because a start before that fails.
     /// </summary>
     internal async Task ClearAsync(CancellationToken cancellationToken)
     {
@@ -30,7 +30,8 @@ internal sealed class ServerLeftovers(ServerInstance server, ServerSettings sett
             {
                 throw server.Unavailable(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"cannot be started: its postmaster {file.Pid} is dead, but its parent, process {stat.ParentPid}, has not taken notice for {server.Options.LeftoverTimeout.TotalSeconds:0.###} s, and until then PostgreSQL takes it for alive"));
+                    $"cannot be started: its postmaster {file.Pid} is dead, but its parent, process {stat.ParentPid}, has not taken notice "
+                        + $"for {server.Options.LeftoverTimeout.TotalSeconds:0.###} s, and until then PostgreSQL takes it for alive"));
             }
 
             await Task.Delay(LeftoverPoll, server.Time, cancellationToken);

@@ -6,7 +6,9 @@ namespace PgCluster.Adapters.Postgres;
 
 internal sealed record LogLine(DateTimeOffset Time, string Level, string Message);
 
-/// <summary>Reads what PostgreSQL logged, for a caller on another machine: the first line of each message, without statements, details and values.</summary>
+/// <summary>
+/// Reads what PostgreSQL logged, for a caller on another machine: the first line of each message, without statements, details and values.
+/// </summary>
 /// <param name="zone">For times whose zone has a name, such as CET.</param>
 internal sealed partial class ServerLogReader(TimeZoneInfo zone)
 {
@@ -24,7 +26,8 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
     public IEnumerable<LogLine> Read(string logFile, string dataDirectory, DateTimeOffset since, DateTimeOffset until)
     {
         const string Plain = "stderr ";
-        var collected = SecretFile.ReadLinesOrNone(Path.Combine(dataDirectory, "current_logfiles")).Where(line => line.StartsWith(Plain, StringComparison.Ordinal));
+        var collected = SecretFile.ReadLinesOrNone(Path.Combine(dataDirectory, "current_logfiles"))
+            .Where(line => line.StartsWith(Plain, StringComparison.Ordinal));
         var lines = new Queue<LogLine>();
         foreach (var file in collected.Select(line => Path.Combine(dataDirectory, line[Plain.Length..])).Prepend(logFile))
         {
@@ -73,7 +76,9 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
         }
 
         // Errors quote users' data; the server's own messages quote names of files, roles and slots.
-        return new(new DateTimeOffset(local - offset, TimeSpan.Zero), level, WithoutSecrets(Before(level is "ERROR" or "WARNING" ? Quote() : Literal(), message)));
+        return new(
+            new DateTimeOffset(local - offset, TimeSpan.Zero), level,
+            WithoutSecrets(Before(level is "ERROR" or "WARNING" ? Quote() : Literal(), message)));
     }
 
     private IEnumerable<LogLine> Read(string file, DateTimeOffset since)
@@ -110,7 +115,9 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
     }
 
     private static string Before(Regex mark, string text) =>
-        Math.Min(mark.Match(text) is { Success: true } found ? found.Index : text.Length, Longest) is var end && end < text.Length ? text[..end].TrimEnd() + " [...]" : text;
+        Math.Min(mark.Match(text) is { Success: true } found ? found.Index : text.Length, Longest) is var end && end < text.Length
+            ? text[..end].TrimEnd() + " [...]"
+            : text;
 
     [GeneratedRegex(
         @"^(?<time>2[0-9]{3}-[0-9-]{5} [0-9:.]{8,12}) (?<zone>[A-Za-z]{2,6}|[+-][0-9]{2,4})\b.{0,500}?\b"
@@ -127,6 +134,8 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
     private static partial Regex Literal();
 
     // The agent quotes the server's log as it is when a start fails.
-    [GeneratedRegex(@"[\r\n]|(?<=log says:)|(?<=password|secret|token)\s*[=']|(?<=://)[^/\s]*@", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(
+        @"[\r\n]|(?<=log says:)|(?<=password|secret|token)\s*[=']|(?<=://)[^/\s]*@",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Secret();
 }

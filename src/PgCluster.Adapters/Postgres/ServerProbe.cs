@@ -11,8 +11,8 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Asks the servers of a cluster themselves, as the role and in the database that its agents use. The password, where one is needed, is looked up as libpq does it:
-/// postgres.password_file, PGPASSWORD, PGPASSFILE, ~/.pgpass.
+/// Asks the servers of a cluster themselves, as the role and in the database that its agents use. The password, where one is needed, is
+/// looked up as libpq does it: postgres.password_file, PGPASSWORD, PGPASSFILE, ~/.pgpass.
 /// </summary>
 internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : IServerProbe
 {
@@ -20,7 +20,8 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
 
     // The first eight digits of a segment's name are the timeline that is written.
     private const string LookSql =
-        "SELECT CASE WHEN NOT pg_is_in_recovery() THEN substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) || ' ' || pg_current_wal_lsn() ELSE '' END";
+        "SELECT CASE WHEN NOT pg_is_in_recovery() THEN substr(pg_walfile_name(pg_current_wal_lsn()), 1, "
+            + "8) || ' ' || pg_current_wal_lsn() ELSE '' END";
 
     private const string SettingsSql = """
         SELECT concat_ws(' ', current_setting('wal_log_hints'), current_setting('data_checksums'),
@@ -37,7 +38,8 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
           AND s.setting || coalesce(f.setting, '') <> ''
         """;
 
-    // The server reads the file, with what it includes. Its rows come in the order in which they count, and a line's network may have bits beyond its mask.
+    // The server reads the file, with what it includes. Its rows come in the order in which they count, and a line's network may have bits
+    // beyond its mask.
     private const string AccessSql = """
         SELECT coalesce(json_agg(json_build_array(type, database, user_name, CASE WHEN netmask IS NULL THEN address
           ELSE host(address::inet & netmask::inet) || '/' || masklen(inet_merge(netmask::inet | ~netmask::inet, netmask::inet)) END, auth_method = 'reject')), '[]')::text
@@ -72,18 +74,25 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
         try
         {
             var words = (await Server(node).ScalarAsync(SettingsSql, budget, cancellationToken) ?? "").Split(' ');
-            return new ObservedSettings(words[0] == "on", words[1] == "on", TimeSpan.FromMilliseconds(int.Parse(words[2], CultureInfo.InvariantCulture)))
+            return new ObservedSettings(
+                words[0] == "on", words[1] == "on", TimeSpan.FromMilliseconds(int.Parse(words[2], CultureInfo.InvariantCulture)))
             {
-                StandbyDelay = int.Parse(words[3], CultureInfo.InvariantCulture) is >= 0 and var delay ? TimeSpan.FromMilliseconds(delay) : null,
+                StandbyDelay = int.Parse(words[3], CultureInfo.InvariantCulture) is >= 0 and var delay
+                    ? TimeSpan.FromMilliseconds(delay)
+                    : null,
                 FullPageWrites = words[4] == "on",
                 MissingRights = await AgentRights.ReadMissingAsync(Server(node), budget, cancellationToken),
                 RecoveryTargets = (await AskIfAllowedAsync(node, RecoveryTargetsSql, budget, cancellationToken))?.Split('\n') ?? [],
-                Access = await AskIfAllowedAsync(node, AccessSql, budget, cancellationToken) is { } lines ? [.. JsonElement.Parse(lines).EnumerateArray().Select(ToLine)] : null,
+                Access = await AskIfAllowedAsync(node, AccessSql, budget, cancellationToken) is { } lines
+                    ? [.. JsonElement.Parse(lines).EnumerateArray().Select(ToLine)]
+                    : null,
             };
         }
         catch (Exception e) when (IsSilence(e))
         {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"the server of {node.Name} does not answer SQL from here: {e.Message}", e) { Target = node.Name };
+            throw new PgClusterException(
+                Reason.PostgresUnavailable, $"the server of {node.Name} does not answer SQL from here: {e.Message}",
+                e) { Target = node.Name };
         }
     }
 
@@ -108,7 +117,8 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
         }
     }
 
-    private static HbaLine ToLine(JsonElement row) => new(row[0].GetString()!, Texts(row[1]), Texts(row[2]), row[3].GetString()!, row[4].GetBoolean());
+    private static HbaLine ToLine(JsonElement row) =>
+        new(row[0].GetString()!, Texts(row[1]), Texts(row[2]), row[3].GetString()!, row[4].GetBoolean());
 
     private static string[] Texts(JsonElement array) => [.. array.EnumerateArray().Select(e => e.GetString()!)];
 
@@ -124,21 +134,22 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
         _ => false,
     };
 
-    private PostgresConnection Server(NodeConfig node) => _servers.GetOrAdd((node.Name, node.Host, node.Port), _ => new Lazy<PostgresConnection>(() => new PostgresConnection(
-        new LocalPostgresOptions
-        {
-            NodeName = node.Name,
-            Host = node.Host,
-            Port = node.Port,
-            DataDirectory = node.DataDirectory,
-            User = config.Postgres.User,
-            Database = config.Postgres.Database,
-            Proof = ServerProof.Of(config.Postgres),
-            ConnectTimeout = config.Postgres.ConnectTimeout,
-        },
-        time,
-        NullLogger.Instance,
-        ApplicationName,
-        config.Postgres.PasswordFile.Length > 0 ? config.Postgres.PasswordFile : null,
-        isElsewhere: true))).Value;
+    private PostgresConnection Server(NodeConfig node) =>
+        _servers.GetOrAdd((node.Name, node.Host, node.Port), _ => new Lazy<PostgresConnection>(() => new PostgresConnection(
+            new LocalPostgresOptions
+            {
+                NodeName = node.Name,
+                Host = node.Host,
+                Port = node.Port,
+                DataDirectory = node.DataDirectory,
+                User = config.Postgres.User,
+                Database = config.Postgres.Database,
+                Proof = ServerProof.Of(config.Postgres),
+                ConnectTimeout = config.Postgres.ConnectTimeout,
+            },
+            time,
+            NullLogger.Instance,
+            ApplicationName,
+            config.Postgres.PasswordFile.Length > 0 ? config.Postgres.PasswordFile : null,
+            isElsewhere: true))).Value;
 }

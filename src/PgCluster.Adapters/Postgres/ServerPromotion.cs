@@ -82,8 +82,12 @@ internal sealed class ServerPromotion(
         }
     }
 
-    /// <summary>Clients wait for the promotion: whoever only reads must not hold it up. Returns since when replay has waited at the same place; null when it does not wait.</summary>
-    private async Task<(Lsn Replayed, long Since)?> EndConflictsAsync(NpgsqlConnection connection, (Lsn Replayed, long Since)? before, CancellationToken cancellationToken)
+    /// <summary>
+    /// Clients wait for the promotion: whoever only reads must not hold it up. Returns since when replay has waited at the same place; null
+    /// when it does not wait.
+    /// </summary>
+    private async Task<(Lsn Replayed, long Since)?> EndConflictsAsync(
+        NpgsqlConnection connection, (Lsn Replayed, long Since)? before, CancellationToken cancellationToken)
     {
         var inVain = before is { } waits && server.Time.GetElapsedTime(waits.Since) > server.Options.LeftoverTimeout / 5;
         if (await ReplayConflict.EndAsync(connection, inVain, cancellationToken) is not { } conflict)
@@ -103,6 +107,7 @@ internal sealed class ServerPromotion(
 
         return server.Time.GetElapsedTime(stuck.Since) < server.Options.LeftoverTimeout ? stuck : throw server.Unavailable(string.Create(
             CultureInfo.InvariantCulture,
-            $"cannot be promoted: its replay has waited at {stuck.Replayed} for {server.Options.LeftoverTimeout.TotalSeconds:0.###} s for sessions that do not end"));
+            $"cannot be promoted: its replay has waited at {stuck.Replayed} for {server.Options.LeftoverTimeout.TotalSeconds:0.###} s for "
+                + $"sessions that do not end"));
     }
 }

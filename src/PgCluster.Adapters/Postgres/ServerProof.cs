@@ -3,7 +3,10 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>What another node's server has to prove before it gets a password: said once for the driver, for PostgreSQL's tools and for primary_conninfo.</summary>
+/// <summary>
+/// What another node's server has to prove before it gets a password: said once for the driver, for PostgreSQL's tools and for
+/// primary_conninfo.
+/// </summary>
 /// <param name="CaFile">postgres.ca_file.</param>
 /// <param name="Authentication">postgres.authentication.</param>
 internal sealed record ServerProof(string CaFile = "", ServerAuthentication Authentication = ServerAuthentication.Hashed)
@@ -32,7 +35,9 @@ internal sealed record ServerProof(string CaFile = "", ServerAuthentication Auth
             : parameters["require_auth"] ?? (Authentication == ServerAuthentication.Any || security.Verifies ? null : "!password");
     }
 
-    /// <summary>Tells the driver the same. A parameter that the driver lacks, such as sslcrl, must not stop a failover and is skipped.</summary>
+    /// <summary>
+    /// Tells the driver the same. A parameter that the driver lacks, such as sslcrl, must not stop a failover and is skipped.
+    /// </summary>
     /// <exception cref="NpgsqlException">libpq would reject the settings.</exception>
     internal void Apply(ConnectionInfo info, LibpqEnvironment environment, NpgsqlConnectionStringBuilder builder)
     {

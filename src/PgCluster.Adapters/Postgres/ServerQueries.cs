@@ -9,11 +9,13 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>Runs the statements of operations on the local server.</summary>
 internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServerQueries
 {
-    public Task CheckpointAsync(CancellationToken cancellationToken) => db.RunAsync("CHECKPOINT", cancellationToken, Timeout.InfiniteTimeSpan);
+    public Task CheckpointAsync(CancellationToken cancellationToken) =>
+        db.RunAsync("CHECKPOINT", cancellationToken, Timeout.InfiniteTimeSpan);
 
     public async Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken)
     {
-        var sql = new PostgresConnection(server.Options with { Host = host, Port = port, Password = null }, server.Time, server.Logger, isElsewhere: true);
+        var sql = new PostgresConnection(
+            server.Options with { Host = host, Port = port, Password = null }, server.Time, server.Logger, isElsewhere: true);
         await using var guard = sql;
         try
         {
@@ -33,10 +35,13 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
             try
             {
                 var row = await sql.ScalarAsync(Sql, server.Options.ConnectTimeout, cancellationToken);
-                return row?.Split(' ', 2) is [var state, var run] ? new SourcePointer(state, Guid.TryParse(run, out var id) ? id : null) : null;
+                return row?.Split(' ', 2) is [var state, var run]
+                    ? new SourcePointer(state, Guid.TryParse(run, out var id) ? id : null)
+                    : null;
             }
             catch (PostgresException e)
-                when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.InvalidSchemaName or PostgresErrorCodes.InvalidCatalogName)
+                when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.InvalidSchemaName
+                    or PostgresErrorCodes.InvalidCatalogName)
             {
                 return null;
             }
@@ -47,12 +52,16 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
         }
     }
 
-    public Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) => ReadSessionsAsync(
-        new PauseBlocker { Node = server.Options.NodeName, Pid = 0 }, "xact_start",
-        string.Create(CultureInfo.InvariantCulture, $"xact_start < clock_timestamp() - make_interval(secs => {olderThan.TotalSeconds:R})"), cancellationToken);
+    public Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
+        ReadSessionsAsync(
+            new PauseBlocker { Node = server.Options.NodeName, Pid = 0 }, "xact_start",
+            string.Create(
+                CultureInfo.InvariantCulture, $"xact_start < clock_timestamp() - make_interval(secs => {olderThan.TotalSeconds:R})"),
+            cancellationToken);
 
     public Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) => ReadSessionsAsync(
-        new ClientSession { Node = server.Options.NodeName, Pid = 0 }, "backend_start", $"application_name <> '{ServerProbe.ApplicationName}'", cancellationToken);
+        new ClientSession { Node = server.Options.NodeName, Pid = 0 }, "backend_start",
+        $"application_name <> '{ServerProbe.ApplicationName}'", cancellationToken);
 
     public async Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken)
     {

@@ -75,7 +75,8 @@ internal sealed class ServerReplication(
 
                 await synced;
                 PostgresLog.Detached(
-                    server.Logger, server.Options.NodeName, standby.Timeline, standby.ReceivedLsn.ToString(), standby.ReplayedLsn.ToString(), server.ElapsedMs(began));
+                    server.Logger, server.Options.NodeName, standby.Timeline, standby.ReceivedLsn.ToString(),
+                    standby.ReplayedLsn.ToString(), server.ElapsedMs(began));
                 return standby;
             }
         }
@@ -128,7 +129,8 @@ internal sealed class ServerReplication(
         if (running is { } primary && !server.IsStandbyOnDisk())
         {
             throw server.Unavailable(string.Create(
-                CultureInfo.InvariantCulture, $"runs as a primary (postmaster {primary.Pid}), so it cannot replicate from {upstream.Name}: stop it first"));
+                CultureInfo.InvariantCulture,
+                $"runs as a primary (postmaster {primary.Pid}), so it cannot replicate from {upstream.Name}: stop it first"));
         }
 
         var changed = settings.Edit_NeedsGate(conf => upstreamConfig.SetUpstream(conf, upstream, inForce));
@@ -162,7 +164,8 @@ internal sealed class ServerReplication(
             throw server.Unavailable("cannot be detached from its upstream: it is no standby");
         }
 
-        var restores = await PostgresConnection.ScalarAsync(connection, RestoreCommandOverride.HasRestoreCommandSql, cancellationToken) == "True";
+        var restores =
+            await PostgresConnection.ScalarAsync(connection, RestoreCommandOverride.HasRestoreCommandSql, cancellationToken) == "True";
         using var gate = await server.EnterGateAsync(cancellationToken);
         settings.Edit_NeedsGate(conf => upstreamConfig.Detach(conf, look) | (restores && restore.Suspend(conf)), sync: false);
     }

@@ -87,7 +87,8 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
                 return true;
             }
 
-            // An ALTER SYSTEM of the running server came between: what it has set must not be lost, so the edit is made once more, on what it wrote.
+            // An ALTER SYSTEM of the running server came between: what it has set must not be lost, so the edit is made once more, on what
+            // it wrote.
             known = content;
         }
     }
@@ -105,7 +106,8 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
                 return await ReloadCheck.FindIgnoredAsync(connection, settings, ReloadAsync, server.Time, limit.Token);
             }
         }
-        catch (Exception e) when (e is NpgsqlException or TimeoutException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        catch (Exception e)
+            when (e is NpgsqlException or TimeoutException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             throw server.Unavailable($"did not confirm the reload that sets {string.Join(", ", settings.Keys)}", e);
         }
@@ -119,8 +121,8 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
     }
 
     /// <summary>
-    /// Gives a standby that ended while it was starting what pg_control says it needs. Not before each start: what a server would start with is known to its own program only, and
-    /// that takes as long as the start.
+    /// Gives a standby that ended while it was starting what pg_control says it needs. Not before each start: what a server would start
+    /// with is known to its own program only, and that takes as long as the start.
     /// </summary>
     /// <returns>False when that was not what it lacked.</returns>
     internal async Task<bool> RaiseLimitsAsync(CancellationToken cancellationToken)
@@ -133,10 +135,12 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
         using var gate = await server.EnterGateAsync(cancellationToken);
         try
         {
-            var needed = (await ControlData.ReadAsync(server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).Limits;
+            var needed = (await ControlData.ReadAsync(
+                server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).Limits;
             var tools = server.Tools();
             var own = await Task.WhenAll(needed.Keys.Select(async name => KeyValuePair.Create(
-                name, long.Parse(await tools.ReadSettingAsync(name, server.ConfigArguments, cancellationToken), CultureInfo.InvariantCulture))));
+                name,
+                long.Parse(await tools.ReadSettingAsync(name, server.ConfigArguments, cancellationToken), CultureInfo.InvariantCulture))));
             var shortages = StandbyLimits.Compare(own.ToDictionary(StringComparer.Ordinal), needed);
             foreach (var (setting, has, needs) in shortages)
             {
@@ -176,7 +180,9 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
     {
         try
         {
-            return await server.Tools().ReadSettingAsync(name, server.ConfigArguments, cancellationToken) is { Length: > 0 } value ? value : null;
+            return await server.Tools().ReadSettingAsync(name, server.ConfigArguments, cancellationToken) is { Length: > 0 } value
+                ? value
+                : null;
         }
         catch (PgClusterException)
         {

@@ -21,15 +21,20 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
             RefuseUnlessRoom(made);
             if ((await newServer.RunAsync(cancellationToken)).Obstacle is { } obstacle)
             {
-                throw new PgClusterException(Reason.PreflightFailed, $"No server can be made on {server.Options.NodeName}: {obstacle}") { Target = server.Options.NodeName };
+                throw new PgClusterException(Reason.PreflightFailed, $"No server can be made on {server.Options.NodeName}: {obstacle}")
+                {
+                    Target = server.Options.NodeName
+                };
             }
 
             if (MountPoints.Contains(server.InData(CopyPlace.Wal)))
             {
-                throw server.Unavailable($"cannot be created, because {server.InData(CopyPlace.Wal)} is a mount point: mount that file system elsewhere");
+                throw server.Unavailable(
+                    $"cannot be created, because {server.InData(CopyPlace.Wal)} is a mount point: mount that file system elsewhere");
             }
 
-            await made.MakeAsync(order, server.Options.User, await newServer.RolesAsync(cancellationToken), server.Tools(), cancellationToken);
+            await made.MakeAsync(
+                order, server.Options.User, await newServer.RolesAsync(cancellationToken), server.Tools(), cancellationToken);
             var control = await ControlFile.ReadAsync(made.Made, server.FindBinDirectory, server.Time, cancellationToken);
             var system = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture);
             PostgresLog.Made(server.Logger, server.Options.NodeName, system, server.ElapsedMs(began));
@@ -49,7 +54,11 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
             var made = server.New();
             if (!made.IsOf(operation))
             {
-                throw new PgClusterException(Reason.PlanStale, $"nothing lies ready on {server.Options.NodeName} that was made for operation {operation}") { Target = server.Options.NodeName };
+                throw new PgClusterException(
+                    Reason.PlanStale, $"nothing lies ready on {server.Options.NodeName} that was made for operation {operation}")
+                {
+                    Target = server.Options.NodeName
+                };
             }
 
             RefuseUnlessRoom(made);
@@ -57,7 +66,9 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new PgClusterException(Reason.PlanStale, $"the new server of {server.Options.NodeName} could not be put in place: {e.Message}", e) { Target = server.Options.NodeName };
+            throw new PgClusterException(
+                Reason.PlanStale, $"the new server of {server.Options.NodeName} could not be put in place: {e.Message}",
+                e) { Target = server.Options.NodeName };
         }
     }
 
@@ -86,7 +97,11 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
     {
         if (!made.HasRoom)
         {
-            throw new PgClusterException(Reason.PlanStale, $"the data directory {server.Options.DataDirectory} of {server.Options.NodeName} is not empty") { Target = server.Options.NodeName };
+            throw new PgClusterException(
+                Reason.PlanStale, $"the data directory {server.Options.DataDirectory} of {server.Options.NodeName} is not empty")
+            {
+                Target = server.Options.NodeName
+            };
         }
     }
 }

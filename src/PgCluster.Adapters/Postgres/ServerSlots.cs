@@ -33,19 +33,26 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
 
     public async Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken)
     {
-        // Only the replication protocol has it, in a form that the driver does not speak. It waits for whoever uses the slot, who is sent away when it does.
+        // Only the replication protocol has it, in a form that the driver does not speak. It waits for whoever uses the slot, who is sent
+        // away when it does.
         const string SendAway = $$"""
             SELECT pg_terminate_backend(s.active_pid)::text FROM pg_replication_slots s JOIN pg_stat_activity a ON a.pid = s.active_pid
             WHERE s.slot_name = '{0}' AND a.application_name <> '{{MarkingName}}'
               AND EXISTS (SELECT FROM pg_stat_activity WHERE application_name = '{{MarkingName}}' AND state = 'active')
             """;
         var self = new UpstreamAddress(server.Options.NodeName, server.Options.Host, server.Options.Port);
-        var (connection, environment) = new UpstreamLink(server.Options, self, upstreamConfig.BuildConnectionInfo(null, self)).SuperuserArguments(MarkingName);
+        var (connection, environment) = new UpstreamLink(server.Options, self, upstreamConfig.BuildConnectionInfo(null, self))
+            .SuperuserArguments(MarkingName);
         using var budget = new TimeLimit(MarkBudget, server.Time, cancellationToken);
         try
         {
             var marking = server.Tools().RunAsync(
-                "psql", ["--no-psqlrc", "--no-password", "--quiet", "--command", $"ALTER_REPLICATION_SLOT \"{slot}\" (FAILOVER true)", connection + " replication=database"], environment, budget.Token);
+                "psql",
+                [
+                    "--no-psqlrc", "--no-password", "--quiet", "--command", $"ALTER_REPLICATION_SLOT \"{slot}\" (FAILOVER true)",
+                    connection + " replication=database"
+                ],
+                environment, budget.Token);
             while (await Task.WhenAny(marking, Task.Delay(MarkPoll, server.Time, budget.Token)) != marking)
             {
                 await db.RunAsync(string.Format(CultureInfo.InvariantCulture, SendAway, slot), budget.Token);
@@ -55,7 +62,9 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw server.Unavailable(string.Create(CultureInfo.InvariantCulture, $"did not mark the logical slot {slot} within {MarkBudget.TotalSeconds:0} s: its consumer does not let go of it"));
+            throw server.Unavailable(string.Create(
+                CultureInfo.InvariantCulture,
+                $"did not mark the logical slot {slot} within {MarkBudget.TotalSeconds:0} s: its consumer does not let go of it"));
         }
     }
 
@@ -67,7 +76,8 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
         }
 
         // One in use is no leftover: from PostgreSQL 16 on somebody may read from a standby.
-        var names = (await File.ReadAllTextAsync(server.InData(FormerSlotsFile), cancellationToken)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var names = (await File.ReadAllTextAsync(server.InData(FormerSlotsFile), cancellationToken))
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries);
         var dropped = names.Length == 0 ? null : await db.RunAsync(
             $"""
             SELECT string_agg(slot_name, ' ') FROM (SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
@@ -85,7 +95,9 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
         var slots = server.InData("pg_replslot");
         if (Directory.Exists(slots) && Directory.GetDirectories(slots) is { Length: > 0 } folders)
         {
-            DurableFile.Write(server.InData(FormerSlotsFile), string.Join('\n', folders.Select(Path.GetFileName)), ServerInstance.PrivateFile, server.Owner);
+            DurableFile.Write(
+                server.InData(FormerSlotsFile), string.Join('\n', folders.Select(Path.GetFileName)), ServerInstance.PrivateFile,
+                server.Owner);
         }
     }
 

@@ -30,7 +30,8 @@ internal sealed class ServerStatusReader(
                 State = NodeState.Starting,
                 PostmasterPid = postmaster.Pid,
                 ShuttingDown = PostmasterFile.Read(server.Options.DataDirectory) is { Status: "stopping" },
-                Evidence = string.Create(CultureInfo.InvariantCulture, $"postmaster {postmaster.Pid} runs, but this node is no longer the primary"),
+                Evidence = string.Create(
+                    CultureInfo.InvariantCulture, $"postmaster {postmaster.Pid} runs, but this node is no longer the primary"),
             };
         }
 
@@ -45,8 +46,8 @@ internal sealed class ServerStatusReader(
 
             if (status.State == NodeState.NotStreaming)
             {
-                // Up to 15 a postmaster may go to sleep, for up to a minute, right after it was asked for a WAL receiver. Any signal wakes it, and
-                // this one means nothing to it without a message.
+                // Up to 15 a postmaster may go to sleep, for up to a minute, right after it was asked for a WAL receiver. Any signal wakes
+                // it, and this one means nothing to it without a message.
                 postmaster.Signal(UnixSignal.User1);
                 status = ProbeQuery.WithUnreplayed(status, json!, unreplayed, cancellationToken);
             }
@@ -79,10 +80,11 @@ internal sealed class ServerStatusReader(
 
     /// <summary>Completes a regular probe.</summary>
     /// <param name="json">The result of <see cref="ProbeQuery.Sql"/>.</param>
-    private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) => status with
-    {
-        DurabilityGaps = await _durability.ReadAsync(json, status, sql => db.AskIfAllowedAsync(sql, cancellationToken)),
-    };
+    private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) =>
+        status with
+        {
+            DurabilityGaps = await _durability.ReadAsync(json, status, sql => db.AskIfAllowedAsync(sql, cancellationToken)),
+        };
 
     private async Task<PostgresStatus> ProbeDownAsync(CancellationToken cancellationToken)
     {
@@ -100,7 +102,9 @@ internal sealed class ServerStatusReader(
                 Role = server.RoleOnDisk(),
                 Deposed = server.IsDeposed(),
                 Restoring = server.IsRestoring(),
-                Timeline = server.RoleOnDisk() == NodeRole.Primary ? OwnWal.NewestTimeline(server.Options.DataDirectory, control.Timeline) : control.Timeline,
+                Timeline = server.RoleOnDisk() == NodeRole.Primary
+                    ? OwnWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)
+                    : control.Timeline,
                 Lsn = control.CheckpointLsn,
                 SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
                 ServerVersion = PostgresBinaries.ReadMajor(server.Options.DataDirectory)?.ToString(CultureInfo.InvariantCulture),
@@ -131,11 +135,26 @@ internal sealed class ServerStatusReader(
     {
         try
         {
-            return server.Swap().IsCutShort ? status with { Data = DataDirectoryState.Empty, Evidence = "a new copy was being put in place when its agent ended, and has to be made again" }
+            return server.Swap().IsCutShort
+                ? status with
+                {
+                    Data = DataDirectoryState.Empty,
+                    Evidence = "a new copy was being put in place when its agent ended, and has to be made again"
+                }
                 : CopyPlace.OfData(server.Options.DataDirectory).IsEmpty
-                ? status with { Data = DataDirectoryState.Empty, Evidence = $"there is no server yet: the data directory {server.Options.DataDirectory} is {(Directory.Exists(server.Options.DataDirectory) ? "empty" : "missing")}" }
+                ? status with
+                {
+                    Data = DataDirectoryState.Empty,
+                    Evidence =
+                        $"there is no server yet: the data directory {server.Options.DataDirectory} is "
+                            + $"{(Directory.Exists(server.Options.DataDirectory) ? "empty" : "missing")}"
+                }
                 : File.Exists(server.InData(Path.Combine("global", "pg_control"))) ? status
-                : status with { Data = DataDirectoryState.Other, Evidence = $"the data directory {server.Options.DataDirectory} is not empty, and what is in it is no database cluster" };
+                : status with
+                {
+                    Data = DataDirectoryState.Other,
+                    Evidence = $"the data directory {server.Options.DataDirectory} is not empty, and what is in it is no database cluster"
+                };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -156,10 +175,12 @@ internal sealed class ServerStatusReader(
             State = isStarting ? NodeState.Starting : NodeState.Unknown,
             PostmasterPid = postmaster.Pid,
             ShuttingDown = file is { Status: "stopping" },
-            RefusesAgent = !isStarting && (ServerProbe.IsRefusal(cause) || cause is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections }),
+            RefusesAgent = !isStarting
+                && (ServerProbe.IsRefusal(cause) || cause is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections }),
             Evidence = string.Create(
                 CultureInfo.InvariantCulture,
-                $"postmaster {postmaster.Pid} runs ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) but does not answer: {ServerInstance.Describe(cause)}"),
+                $"postmaster {postmaster.Pid} runs ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) but does not answer: "
+                    + $"{ServerInstance.Describe(cause)}"),
         };
     }
 }

@@ -22,7 +22,8 @@ internal sealed class ServerSurvey(
           'managers', (SELECT json_agg(DISTINCT application_name) FROM pg_stat_activity WHERE application_name ~* '^(patroni|repmgr|pg_auto|pgautofailover|stolon)')
         )::text
         """;
-    private static readonly string[] Managers = ["patroni", "repmgrd", "pg_autoctl", "stolon-keeper", "pacemakerd", "pgsql-cluster-manager"];
+    private static readonly string[] Managers =
+        ["patroni", "repmgrd", "pg_autoctl", "stolon-keeper", "pacemakerd", "pgsql-cluster-manager"];
 
     internal async Task<NodeSurvey> RunAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken)
     {
@@ -40,7 +41,8 @@ internal sealed class ServerSurvey(
             connection = root.GetProperty("connection").GetString();
             survey = survey with
             {
-                Service = ServiceUnit.OfAnother(ServerInspection.CgroupsOf(survey.Server.PostmasterPid), ServerInspection.CgroupsOf(Environment.ProcessId)),
+                Service = ServiceUnit.OfAnother(
+                    ServerInspection.CgroupsOf(survey.Server.PostmasterPid), ServerInspection.CgroupsOf(Environment.ProcessId)),
                 NextStart = await serverInspection.ReadNextStartAsync(cancellationToken),
                 VersionNumber = root.GetProperty("version").GetInt32(),
                 StartedAt = root.GetProperty("started").GetDateTimeOffset(),
@@ -49,7 +51,9 @@ internal sealed class ServerSurvey(
                 MaxWalSenders = root.GetProperty("senders").GetInt32(),
                 MaxReplicationSlots = root.GetProperty("slots").GetInt32(),
                 StreamsAs = connection is null ? null : StreamsAs(connection, root.GetProperty("cluster_name").GetString()!),
-                ManagerSessions = root.GetProperty("managers") is { ValueKind: JsonValueKind.Array } managers ? [.. managers.EnumerateArray().Select(m => m.GetString()!)] : [],
+                ManagerSessions = root.GetProperty("managers") is { ValueKind: JsonValueKind.Array } managers
+                    ? [.. managers.EnumerateArray().Select(m => m.GetString()!)]
+                    : [],
             };
         }
 
@@ -59,12 +63,15 @@ internal sealed class ServerSurvey(
 
     /// <summary>The name a WAL receiver gives itself, where nothing else is set.</summary>
     internal static string StreamsAs(string connection, string clusterName) =>
-        ConnectionInfo.TryParse(connection)?["application_name"] is { Length: > 0 } name ? name : clusterName.Length > 0 ? clusterName : "walreceiver";
+        ConnectionInfo.TryParse(connection)?["application_name"] is { Length: > 0 } name ? name
+        : clusterName.Length > 0 ? clusterName
+        : "walreceiver";
 
     private async Task<SurveyedLink> LookAcrossAsync(UpstreamAddress other, string? connection, CancellationToken cancellationToken)
     {
         var conf = await settings.ReadAsync(cancellationToken);
-        var link = new UpstreamLink(server.Options, other, upstreamConfig.BuildConnectionInfo(upstreamConfig.ExistingConnectionInfo(conf) ?? connection, other));
+        var link = new UpstreamLink(
+            server.Options, other, upstreamConfig.BuildConnectionInfo(upstreamConfig.ExistingConnectionInfo(conf) ?? connection, other));
         return new SurveyedLink(
             other.Name,
             await WhyNotAsync(() => link.IdentifyAsync(cancellationToken)),
@@ -90,13 +97,19 @@ internal sealed class ServerSurvey(
 
     /// <summary>Programs are known by their own name, or by that of the script they run.</summary>
     private static string[] FindManagers() =>
-        [.. ProcessStat.AllPids().SelectMany(CommandWords).Select(w => Path.GetFileName(w)).Where(w => Managers.Contains(w, StringComparer.Ordinal)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
+        [
+            .. ProcessStat.AllPids().SelectMany(CommandWords).Select(w => Path.GetFileName(w))
+                .Where(w => Managers.Contains(w, StringComparer.Ordinal)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)
+        ];
 
     private static string[] CommandWords(int pid)
     {
         try
         {
-            return [.. File.ReadAllText($"/proc/{pid.ToString(System.Globalization.CultureInfo.InvariantCulture)}/cmdline").Split('\0').Take(2)];
+            return
+            [
+                .. File.ReadAllText($"/proc/{pid.ToString(System.Globalization.CultureInfo.InvariantCulture)}/cmdline").Split('\0').Take(2)
+            ];
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

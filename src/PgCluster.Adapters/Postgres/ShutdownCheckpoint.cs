@@ -2,7 +2,10 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>The last record that a primary writes. Its postmaster ends later, when every standby has confirmed that record and the archiver has finished.</summary>
+/// <summary>
+/// The last record that a primary writes. Its postmaster ends later, when every standby has confirmed that record and the archiver has
+/// finished.
+/// </summary>
 internal static class ShutdownCheckpoint
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(2);
@@ -12,7 +15,8 @@ internal static class ShutdownCheckpoint
 
     /// <summary>Waits until a primary that shuts down has written it, or else until the postmaster has ended.</summary>
     internal static async Task WaitAsync(
-        ProcessIdentity postmaster, string dataDirectory, Func<string> findBinDirectory, TimeProvider time, CancellationToken cancellationToken)
+        ProcessIdentity postmaster, string dataDirectory, Func<string> findBinDirectory, TimeProvider time,
+        CancellationToken cancellationToken)
     {
         while (postmaster.IsRunning && await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken)
             is not { State: ControlState.ShutDown })
@@ -21,7 +25,9 @@ internal static class ShutdownCheckpoint
         }
     }
 
-    /// <summary>Waits for <paramref name="exit"/>, or until the shutdown has only its archiver left to wait for, and returns that process.</summary>
+    /// <summary>
+    /// Waits for <paramref name="exit"/>, or until the shutdown has only its archiver left to wait for, and returns that process.
+    /// </summary>
     internal static async Task<ProcessIdentity?> WaitForAllButArchiverAsync(
         ProcessIdentity postmaster, Task exit, string dataDirectory, Func<string> findBinDirectory, TimeProvider time,
         CancellationToken cancellationToken)
@@ -40,9 +46,10 @@ internal static class ShutdownCheckpoint
     }
 
     /// <summary>A value that changes while the checkpointer writes or waits for the disk; null when there is no checkpointer.</summary>
-    internal static string? ReadProgress(ProcessIdentity postmaster, TimeProvider time) => Find(postmaster, "checkpointer") is { } checkpointer
-        ? $"{ProcessTree.IoOf(checkpointer.Pid)}{(ProcessStat.Read(checkpointer.Pid) is { State: 'D' } ? time.GetTimestamp() : 0)}"
-        : null;
+    internal static string? ReadProgress(ProcessIdentity postmaster, TimeProvider time) =>
+        Find(postmaster, "checkpointer") is { } checkpointer
+            ? $"{ProcessTree.IoOf(checkpointer.Pid)}{(ProcessStat.Read(checkpointer.Pid) is { State: 'D' } ? time.GetTimestamp() : 0)}"
+            : null;
 
     /// <summary>By its title, "postgres: [cluster_name: ]TYPE …": a server that shuts down answers no query.</summary>
     private static ProcessIdentity? Find(ProcessIdentity postmaster, string type) =>

@@ -32,7 +32,9 @@ internal sealed class SkippedTimelines(string dataDirectory, OsAccount? owner)
     /// <summary>Before a start: removes the files that no real timeline follows. A standby cannot start with one as its latest.</summary>
     internal void RemoveUnused()
     {
-        var newestFirst = Directory.Exists(_wal) ? Directory.GetFiles(_wal, "????????.history").OrderDescending(StringComparer.Ordinal).ToList() : [];
+        var newestFirst = Directory.Exists(_wal)
+            ? Directory.GetFiles(_wal, "????????.history").OrderDescending(StringComparer.Ordinal).ToList()
+            : [];
         newestFirst.TakeWhile(path => IsSkipped(Path.GetFileName(path))).ToList().ForEach(path => DurableFile.Delete(path));
     }
 

@@ -15,7 +15,8 @@ internal static class StaleLockFiles
     {
         using var rights = FileRights.Of(owner);
         var stale = directories.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
-            .Select(directory => Path.Combine(dataDirectory, directory.Trim('"'), string.Create(CultureInfo.InvariantCulture, $".s.PGSQL.{port}.lock")))
+            .Select(directory =>
+                Path.Combine(dataDirectory, directory.Trim('"'), string.Create(CultureInfo.InvariantCulture, $".s.PGSQL.{port}.lock")))
             .Where(file => File.Exists(file) && IsStale(File.ReadAllText(file), dataDirectory)).ToList();
         stale.ForEach(File.Delete);
         return stale;

@@ -22,7 +22,8 @@ internal sealed class StandbyRestart(
 
     /// <summary>Reads a standby's settings back, and restarts one that ignores reloads.</summary>
     /// <param name="mayRestart">Asked only when the reload was ignored.</param>
-    internal async Task EnforceAsync(IReadOnlyDictionary<string, string> values, Func<Task<bool>> mayRestart, CancellationToken cancellationToken)
+    internal async Task EnforceAsync(
+        IReadOnlyDictionary<string, string> values, Func<Task<bool>> mayRestart, CancellationToken cancellationToken)
     {
         var ignored = await settings.FindIgnoredAsync(values, cancellationToken);
         if (ignored is not null && await mayRestart()
@@ -39,14 +40,15 @@ internal sealed class StandbyRestart(
     }
 
     /// <summary>
-    /// Suspends restore_command on a running standby, and returns when its startup process no longer runs the user's command. PostgreSQL shuts
-    /// down when that command is killed, so a command that takes longer than a restart is ended by a restart.
+    /// Suspends restore_command on a running standby, and returns when its startup process no longer runs the user's command. PostgreSQL
+    /// shuts down when that command is killed, so a command that takes longer than a restart is ended by a restart.
     /// </summary>
     /// <param name="onlyIfHanging">True to leave a standby alone that may be catching up from the archive.</param>
     internal async Task LeaveArchiveAsync(bool onlyIfHanging, CancellationToken cancellationToken)
     {
         const string ReplaySql = "SELECT greatest(pg_last_wal_replay_lsn() - redo_lsn, 0)::bigint FROM pg_control_checkpoint()";
-        if (await db.AskIfRunningAsync($"{RestoreCommandOverride.HasRestoreCommandSql} AND pg_is_in_recovery()", cancellationToken) != "True")
+        if (await db.AskIfRunningAsync($"{RestoreCommandOverride.HasRestoreCommandSql} AND pg_is_in_recovery()", cancellationToken)
+            != "True")
         {
             return;
         }
@@ -80,7 +82,8 @@ internal sealed class StandbyRestart(
     }
 
     /// <summary>Reports a server that runs with the fallback, and returns it to its own files as soon as they are correct.</summary>
-    internal async Task<PostgresStatus> WithFallbackAsync(PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
+    internal async Task<PostgresStatus> WithFallbackAsync(
+        PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
     {
         if (!server.Fallback.HasSettings)
         {
@@ -102,7 +105,10 @@ internal sealed class StandbyRestart(
             _configurationTest = test = new ConfigurationTest(postmaster, server.Time.GetTimestamp(), error);
         }
 
-        return status with { Evidence = $"{status.Evidence}; runs with {server.Fallback.File}, because its configuration has an error: {test.Error}" };
+        return status with
+        {
+            Evidence = $"{status.Evidence}; runs with {server.Fallback.File}, because its configuration has an error: {test.Error}"
+        };
     }
 
     /// <summary>False, with the server still running, when it would start neither with its own files nor with the fallback.</summary>

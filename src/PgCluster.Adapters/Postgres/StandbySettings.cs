@@ -4,11 +4,12 @@ namespace PgCluster.Adapters.Postgres;
 internal static class StandbySettings
 {
     /// <summary>Where a restore is to end. Only one of them may be set, so all are emptied together.</summary>
-    private static readonly string[] Targets = ["recovery_target", "recovery_target_time", "recovery_target_xid", "recovery_target_lsn", "recovery_target_name"];
+    private static readonly string[] Targets =
+        ["recovery_target", "recovery_target_time", "recovery_target_xid", "recovery_target_lsn", "recovery_target_name"];
 
     /// <summary>
-    /// Takes away what is left of a restore: a standby would stop replaying there, or promote itself at its primary's next commit. Emptied and not removed, because
-    /// postgresql.conf may have it too; recovery_target_action means nothing without a target.
+    /// Takes away what is left of a restore: a standby would stop replaying there, or promote itself at its primary's next commit. Emptied
+    /// and not removed, because postgresql.conf may have it too; recovery_target_action means nothing without a target.
     /// </summary>
     /// <returns>False when nothing had to be changed.</returns>
     internal static bool ClearRecoveryTargets(PostgresAutoConf conf) =>

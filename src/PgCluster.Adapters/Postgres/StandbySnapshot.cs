@@ -24,8 +24,9 @@ internal sealed record StandbySnapshot(
           'received', pg_last_wal_receive_lsn(), 'replayed', pg_last_wal_replay_lsn())::text
         """;
 
-    // Control file and minimum recovery point follow a new timeline late; the segments it received do not. Whoever streams a timeline has fetched its history first: a segment without one is what a rewind
-    // has left of a timeline that was given up, and would make this standby look newer than those that have more.
+    // Control file and minimum recovery point follow a new timeline late; the segments it received do not. Whoever streams a timeline has
+    // fetched its history first: a segment without one is what a rewind has left of a timeline that was given up, and would make this
+    // standby look newer than those that have more.
     internal const string NewestTimeline = """
         SELECT greatest(c.timeline_id, m.min_recovery_end_timeline,
           (SELECT max(('x' || substr(s.name, 1, 8))::bit(32)::int) FROM pg_ls_waldir() s JOIN pg_ls_waldir() h ON h.name = substr(s.name, 1, 8) || '.history'

@@ -34,7 +34,8 @@ internal sealed class StandbySource(
         settings.Edit_NeedsGate(restore.Resume);
         server.RememberConfigFile();
         var rewind = new PgRewind(
-            server.Options.DataDirectory, server.FindBinDirectory(), server.FindConfigFile(), server.Rewinding(), link, server.Tools(), server.Owner, server.Time);
+            server.Options.DataDirectory, server.FindBinDirectory(), server.FindConfigFile(), server.Rewinding(), link, server.Tools(),
+            server.Owner, server.Time);
         var changed = await upstreamConfig.ReachAsync(upstream, () => rewind.RunAsync(progress, cancellationToken));
         var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
         settings.Edit_NeedsGate(conf => upstreamConfig.SetUpstream(conf, upstream, inForce));
@@ -57,7 +58,8 @@ internal sealed class StandbySource(
         {
             if (status.PostmasterPid == 0)
             {
-                throw server.Unavailable($"ended before its new base backup streamed from {upstream.Name}. Its log is {server.Options.LogFile}");
+                throw server.Unavailable(
+                    $"ended before its new base backup streamed from {upstream.Name}. Its log is {server.Options.LogFile}");
             }
 
             await Task.Delay(StreamingPoll, server.Time, cancellationToken);
@@ -101,7 +103,9 @@ internal sealed class StandbySource(
             var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
             var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(progress, cancellationToken));
             settings.Edit_NeedsGate(
-                conf => upstreamConfig.SetUpstream(conf, upstream, inForce) | (listens is not null && SetOwnAddress(conf, listens, upstream)), clone);
+                conf =>
+                    upstreamConfig.SetUpstream(conf, upstream, inForce) | (listens is not null && SetOwnAddress(conf, listens, upstream)),
+                clone);
             DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
             var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken);
@@ -129,7 +133,8 @@ internal sealed class StandbySource(
         var upstream = await upstreamConfig.ReachAsync(link.Upstream, () => link.ReadAsync(cancellationToken));
         try
         {
-            var control = await ControlData.ReadAsync(server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+            var control = await ControlData.ReadAsync(
+                server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
             return server.Kept().Keep(OwnWal.Read(server.Options.DataDirectory, control).FilesMissingFrom(upstream), move: false);
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
@@ -142,7 +147,8 @@ internal sealed class StandbySource(
 
     private bool SetOwnAddress(PostgresAutoConf conf, string listens, UpstreamAddress upstream) =>
         conf.Set("port", server.Options.Port.ToString(CultureInfo.InvariantCulture))
-        | (ListenAddresses.ForCopy(listens, upstream.Host, server.Options.Host) is { } addresses && conf.Set("listen_addresses", addresses));
+        | (ListenAddresses.ForCopy(listens, upstream.Host, server.Options.Host) is { } addresses
+            && conf.Set("listen_addresses", addresses));
 
     private async Task RefuseRunning_NeedsGateAsync(string what, CancellationToken cancellationToken)
     {

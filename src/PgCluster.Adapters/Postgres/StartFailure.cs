@@ -12,7 +12,9 @@ internal static class StartFailure
     // What clients are told meanwhile.
     private const string NotYet = "the database system is";
 
-    /// <summary>The message that ended it, with its detail; null when the text has none: it may be written elsewhere, or in another language.</summary>
+    /// <summary>
+    /// The message that ended it, with its detail; null when the text has none: it may be written elsewhere, or in another language.
+    /// </summary>
     /// <param name="log">The end of the server's log.</param>
     internal static string? Find(string log)
     {
@@ -20,7 +22,8 @@ internal static class StartFailure
         var at = Array.FindIndex(lines, line => After(line, Fatal) is { } message && !message.StartsWith(NotYet, StringComparison.Ordinal));
         return at < 0 ? null
             : at + 1 < lines.Length && After(lines[at + 1], Detail) is { } detail ? $"{After(lines[at], Fatal)}: {detail}"
-            : at > 0 && lines[at].Contains(BadFile, StringComparison.Ordinal) && After(lines[at - 1], "LOG:") is { } mistake ? $"{After(lines[at], Fatal)}: {mistake}"
+            : at > 0 && lines[at].Contains(BadFile, StringComparison.Ordinal) && After(lines[at - 1], "LOG:") is { } mistake
+                ? $"{After(lines[at], Fatal)}: {mistake}"
             : After(lines[at], Fatal);
     }
 

@@ -21,8 +21,11 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
     internal Task<ProgramResult> ReadAsync(string setting, CancellationToken cancellationToken)
     {
         // A data directory that is still to be created cannot be named.
-        var directory = Directory.Exists(options.DataDirectory) ? options.DataDirectory : Path.GetDirectoryName(configFile) ?? options.DataDirectory;
-        string[] arguments = ["-C", setting, "-D", directory, .. PackagedServer.Arguments(PostgresBinaries.ReadMajor(directory), configFile)];
+        var directory = Directory.Exists(options.DataDirectory)
+            ? options.DataDirectory
+            : Path.GetDirectoryName(configFile) ?? options.DataDirectory;
+        string[] arguments =
+            ["-C", setting, "-D", directory, .. PackagedServer.Arguments(PostgresBinaries.ReadMajor(directory), configFile)];
         var command = new ProgramCommand(Path.Combine(binDirectory, "postgres"), arguments)
         {
             Account = owner,
@@ -58,9 +61,11 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
                 if (name is not ("data_directory" or "config_file" or "hba_file"))
                 {
                     // Not the values: they may hold a password.
-                    differences.AddRange(next == now ? [] : [$"{name} is set on the server's command line, and differs in its configuration files"]);
+                    differences.AddRange(
+                        next == now ? [] : [$"{name} is set on the server's command line, and differs in its configuration files"]);
                 }
-                else if (!Posix.IsSameFile(next, now) && !Posix.IsSameFile(now, new FallbackConfiguration(options.DataDirectory, null).File))
+                else if (!Posix.IsSameFile(next, now)
+                    && !Posix.IsSameFile(now, new FallbackConfiguration(options.DataDirectory, null).File))
                 {
                     (name == "data_directory" || !File.Exists(next) ? obstacles : differences)
                         .Add($"{name} would be {next}, but the running server uses {now}");

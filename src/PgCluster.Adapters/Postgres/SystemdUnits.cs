@@ -50,7 +50,11 @@ internal sealed class SystemdUnits(string dataDirectory, string? agentUnit, Time
             Agent = Describe(Find(agentUnit)),
             Keeper = Describe(keeper),
             Debian = Describe(Find(debianUnit)),
-            Others = [.. units.Where(u => u["Id"] != debianUnit && u["Id"] != agentUnit && (u == keeper || NamesData(u))).Select(u => Describe(u)!)],
+            Others =
+            [
+                .. units.Where(u => u["Id"] != debianUnit && u["Id"] != agentUnit && (u == keeper || NamesData(u)))
+                    .Select(u => Describe(u)!)
+            ],
         };
 
         UnitProperties? Find(string? name) => units.FirstOrDefault(u => u["Id"] == name);

@@ -4,12 +4,15 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The WAL that a standby received before it was started, and has not replayed since. It has acknowledged all of it, and yet the server knows of none before it comes there: by its own word a standby that has
-/// just been restarted lacks commits that it has.
+/// The WAL that a standby received before it was started, and has not replayed since. It has acknowledged all of it, and yet the server
+/// knows of none before it comes there: by its own word a standby that has just been restarted lacks commits that it has.
 /// </summary>
 internal sealed class UnreplayedWal(string dataDirectory)
 {
-    /// <summary>What is needed to find its end, as JSON; null once the server has received anything since its start: it has replayed all that it had then.</summary>
+    /// <summary>
+    /// What is needed to find its end, as JSON; null once the server has received anything since its start: it has replayed all that it had
+    /// then.
+    /// </summary>
     internal const string Sql = """
         CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL THEN (SELECT json_build_object(
           'startup', (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'), 'segment', bytes_per_wal_segment, 'page', wal_block_size)
@@ -39,7 +42,8 @@ internal sealed class UnreplayedWal(string dataDirectory)
 
         var directory = Path.Combine(dataDirectory, "pg_wal");
         using var reader = new WalReader(
-            directory, OwnWal.ReadHistory(directory, timeline), facts.GetProperty("segment").GetInt32(), facts.GetProperty("page").GetInt32()) { Cancellation = cancellationToken };
+            directory, OwnWal.ReadHistory(directory, timeline), facts.GetProperty("segment").GetInt32(),
+            facts.GetProperty("page").GetInt32()) { Cancellation = cancellationToken };
         var end = reader.FindEndAfter(replayed);
         _found = new Found(startup, end);
         return end;

@@ -38,11 +38,13 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
     internal string BuildConnectionInfo(string? existing, UpstreamAddress upstream) =>
         BuildConnectionInfo(server.Options, existing, upstream);
 
-    internal bool SetUpstream(PostgresAutoConf conf, UpstreamAddress upstream, string? inForce = null) => StandbySettings.ClearRecoveryTargets(conf) | (server.Options.UpstreamElsewhere
-        ? conf.Remove("primary_conninfo") | conf.Remove("recovery_target_timeline") | conf.Remove("primary_slot_name")
-        : conf.Set("primary_conninfo", WithDatabase(BuildConnectionInfo(ExistingConnectionInfo(conf) ?? inForce, upstream)))
-        | conf.Set("recovery_target_timeline", "latest")
-        | (upstream.Slot is { } slot && (slot.Length > 0 || conf.Get("primary_slot_name") is not null) && conf.Set("primary_slot_name", slot)));
+    internal bool SetUpstream(PostgresAutoConf conf, UpstreamAddress upstream, string? inForce = null) =>
+        StandbySettings.ClearRecoveryTargets(conf) | (server.Options.UpstreamElsewhere
+            ? conf.Remove("primary_conninfo") | conf.Remove("recovery_target_timeline") | conf.Remove("primary_slot_name")
+            : conf.Set("primary_conninfo", WithDatabase(BuildConnectionInfo(ExistingConnectionInfo(conf) ?? inForce, upstream)))
+            | conf.Set("recovery_target_timeline", "latest")
+            | (upstream.Slot is { } slot && (slot.Length > 0 || conf.Get("primary_slot_name") is not null)
+                && conf.Set("primary_slot_name", slot)));
 
     /// <summary>Empties primary_conninfo, but keeps what stood there: only an operator knows its sslmode and the like.</summary>
     internal bool Detach(PostgresAutoConf conf, StandbySnapshot look)
@@ -62,7 +64,9 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         : File.Exists(server.InData(DetachedConnectionFile)) ? File.ReadAllText(server.InData(DetachedConnectionFile))
         : null;
 
-    /// <summary>primary_conninfo where an operator or Patroni wrote it elsewhere than ALTER SYSTEM does; null when it stands there, or nowhere.</summary>
+    /// <summary>
+    /// primary_conninfo where an operator or Patroni wrote it elsewhere than ALTER SYSTEM does; null when it stands there, or nowhere.
+    /// </summary>
     internal async Task<string?> ConnectionInForceAsync(CancellationToken cancellationToken)
     {
         if (server.Options.UpstreamElsewhere || !File.Exists(server.InData("PG_VERSION"))
@@ -80,7 +84,9 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
     {
         // A rewind that was cut short may have left another node's configuration in the data directory, a swap none at all.
         var work = server.Rewinding();
-        var own = work.Phase != RewindPhase.None ? work.OwnFiles : server.Swap().IsCutShort ? BaseBackup.OwnFiles(CopyPlace.OfData(server.Options.DataDirectory)) : server.Options.DataDirectory;
+        var own = work.Phase != RewindPhase.None ? work.OwnFiles
+            : server.Swap().IsCutShort ? BaseBackup.OwnFiles(CopyPlace.OfData(server.Options.DataDirectory))
+            : server.Options.DataDirectory;
         var conf = await settings.ReadAsync(cancellationToken, own);
         var existing = ExistingConnectionInfo(conf)
             ?? (own == server.Options.DataDirectory ? await ConnectionInForceAsync(cancellationToken) : null);
@@ -105,7 +111,8 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
 
     /// <summary>Streaming needs no database, but from PostgreSQL 17 on a standby asks one which logical slots it has to copy.</summary>
     private string WithDatabase(string primaryConnectionInfo) =>
-        PostgresBinaries.ReadMajor(server.Options.DataDirectory) is null or >= LogicalSlots.FirstVersion && ConnectionInfo.TryParse(primaryConnectionInfo) is { } info && info["dbname"] is null or ""
+        PostgresBinaries.ReadMajor(server.Options.DataDirectory) is null or >= LogicalSlots.FirstVersion
+            && ConnectionInfo.TryParse(primaryConnectionInfo) is { } info && info["dbname"] is null or ""
             ? info.With("dbname", server.Options.Database).ToString()
             : primaryConnectionInfo;
 }

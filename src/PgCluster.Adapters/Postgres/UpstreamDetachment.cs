@@ -5,9 +5,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Waits until a standby whose primary_conninfo was emptied receives nothing more and never will again by itself. That the WAL receiver is gone does not
-/// prove it: the startup process may be about to ask for the next one with what it read before. So it is watched until it has certainly read the
-/// configuration again.
+/// Waits until a standby whose primary_conninfo was emptied receives nothing more and never will again by itself. That the WAL receiver is
+/// gone does not prove it: the startup process may be about to ask for the next one with what it read before. So it is watched until it has
+/// certainly read the configuration again.
 /// </summary>
 internal sealed class UpstreamDetachment
 {
@@ -25,7 +25,8 @@ internal sealed class UpstreamDetachment
     private ProcessSleep _before;
     private bool _oneSleep;
 
-    private UpstreamDetachment(NpgsqlConnection connection, TimeProvider time, ProcessIdentity startup, StandbySnapshot look, ProcessSleep sleep)
+    private UpstreamDetachment(
+        NpgsqlConnection connection, TimeProvider time, ProcessIdentity startup, StandbySnapshot look, ProcessSleep sleep)
     {
         _connection = connection;
         _time = time;
@@ -73,15 +74,16 @@ internal sealed class UpstreamDetachment
     }
 
     private static UpstreamDetachment? Begin(NpgsqlConnection connection, StandbySnapshot first, TimeProvider time) =>
-        ProcessIdentity.Find(first.StartupPid) is { } startup && startup.Signal(UnixSignal.Hangup) && ProcessSleep.Read(startup.Pid) is { } sleep
+        ProcessIdentity.Find(first.StartupPid) is { } startup && startup.Signal(UnixSignal.Hangup)
+            && ProcessSleep.Read(startup.Pid) is { } sleep
             ? new UpstreamDetachment(connection, time, startup, first, sleep)
             : null;
 
     private ProcessIdentity? RestoreCommand() => ProcessTree.ChildrenOf(_startup.Pid) is [var command, ..] ? command : null;
 
     /// <summary>
-    /// The startup process reads its configuration between any two records it replays and each time a wait for WAL ends. So it has read it when, after
-    /// it took the signal, it went to sleep in such a wait, or waits on behalf of a record, or has replayed two records more.
+    /// The startup process reads its configuration between any two records it replays and each time a wait for WAL ends. So it has read it
+    /// when, after it took the signal, it went to sleep in such a wait, or waits on behalf of a record, or has replayed two records more.
     /// </summary>
     /// <param name="isEnough">Ends the wait earlier; asked once the signal is taken.</param>
     private async Task<bool> WaitUntilReadAgainAsync(Func<bool> isEnough, CancellationToken cancellationToken)

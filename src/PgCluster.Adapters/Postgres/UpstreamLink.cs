@@ -5,7 +5,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>How this node reaches a server it is to follow: with what an operator put into primary_conninfo (sslmode and the like).</summary>
+/// <summary>
+/// How this node reaches a server it is to follow: with what an operator put into primary_conninfo (sslmode and the like).
+/// </summary>
 internal sealed class UpstreamLink
 {
     // Where a host has vanished without a word nothing else ends a program that reads from it, or only after hours.
@@ -28,11 +30,14 @@ internal sealed class UpstreamLink
 
     internal UpstreamAddress Upstream { get; }
 
-    /// <summary>The WAL receiver's: it inherits the agent's variables, runs in the data directory, and has the home of that one's owner.</summary>
+    /// <summary>
+    /// The WAL receiver's: it inherits the agent's variables, runs in the data directory, and has the home of that one's owner.
+    /// </summary>
     private LibpqEnvironment ServerEnvironment => field ??= LibpqEnvironment.Current with
     {
         WorkingDirectory = _options.DataDirectory,
-        Home = (Directory.Exists(_options.DataDirectory) ? OsAccount.ToActAs(_options.DataDirectory)?.Home : null) ?? LibpqEnvironment.Current.Home,
+        Home = (Directory.Exists(_options.DataDirectory) ? OsAccount.ToActAs(_options.DataDirectory)?.Home : null)
+            ?? LibpqEnvironment.Current.Home,
     };
 
     private ConnectionInfo Superuser => _replication.WithUser(_options.User).With("dbname", _options.Database);
@@ -40,10 +45,12 @@ internal sealed class UpstreamLink
     /// <summary>
     /// For pg_basebackup, with the environment it needs: arguments can be read by everybody, so no password is among them.
     /// </summary>
-    internal (string ConnectionInfo, Dictionary<string, string?> Environment) ReplicationArguments(string application) => Arguments(_replication, application);
+    internal (string ConnectionInfo, Dictionary<string, string?> Environment) ReplicationArguments(string application) =>
+        Arguments(_replication, application);
 
     /// <summary>For pg_rewind, which reads files and so needs more than replication.</summary>
-    internal (string ConnectionInfo, Dictionary<string, string?> Environment) SuperuserArguments(string application) => Arguments(Superuser, application);
+    internal (string ConnectionInfo, Dictionary<string, string?> Environment) SuperuserArguments(string application) =>
+        Arguments(Superuser, application);
 
     /// <summary>A connection as the superuser.</summary>
     internal async Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken)
@@ -63,8 +70,8 @@ internal sealed class UpstreamLink
     }
 
     /// <summary>
-    /// Where the upstream is (IDENTIFY_SYSTEM, which says so of a standby as well), how it came there, and how far its WAL goes back. The history file is read by SQL, because Npgsql cannot
-    /// read the answer that servers from 15 on give to TIMELINE_HISTORY.
+    /// Where the upstream is (IDENTIFY_SYSTEM, which says so of a standby as well), how it came there, and how far its WAL goes back. The
+    /// history file is read by SQL, because Npgsql cannot read the answer that servers from 15 on give to TIMELINE_HISTORY.
     /// </summary>
     internal async Task<RejoinUpstream> ReadAsync(CancellationToken cancellationToken)
     {
@@ -72,7 +79,8 @@ internal sealed class UpstreamLink
         await using (var connection = await OpenAsync(cancellationToken))
         {
             return new RejoinUpstream(
-                Upstream.Name, system.SystemId, await ReadHistoryAsync(connection, (int)system.Timeline, cancellationToken), new Lsn((ulong)system.XLogPos))
+                Upstream.Name, system.SystemId, await ReadHistoryAsync(connection, (int)system.Timeline, cancellationToken),
+                new Lsn((ulong)system.XLogPos))
             {
                 OldestWal = await ReadOldestWalAsync(connection, cancellationToken),
                 FullPageWrites = await PostgresConnection.ScalarAsync(connection, "SHOW full_page_writes", cancellationToken) == "on",
@@ -125,11 +133,17 @@ internal sealed class UpstreamLink
     /// <summary>Its tablespaces that lie outside of its data directory.</summary>
     internal async Task<IReadOnlyList<CopyPlace>> ReadTablespacesAsync(CancellationToken cancellationToken)
     {
-        const string Sql = "SELECT string_agg(oid || ' ' || pg_tablespace_location(oid), chr(1)) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'";
+        const string Sql =
+            "SELECT string_agg(oid || ' ' || pg_tablespace_location(oid), chr(1)) FROM pg_tablespace WHERE pg_tablespace_location(oid) "
+                + "LIKE '/%'";
         await using (var connection = await OpenAsync(cancellationToken))
         {
             var rows = (await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken))?.Split('\u0001') ?? [];
-            return [.. rows.Select(row => row.Split(' ', 2)).Select(row => new CopyPlace(Path.TrimEndingDirectorySeparator(row[1]), Path.Combine(CopyPlace.Tablespaces, row[0])))];
+            return
+            [
+                .. rows.Select(row => row.Split(' ', 2))
+                    .Select(row => new CopyPlace(Path.TrimEndingDirectorySeparator(row[1]), Path.Combine(CopyPlace.Tablespaces, row[0])))
+            ];
         }
     }
 
@@ -137,13 +151,16 @@ internal sealed class UpstreamLink
     {
         try
         {
-            await PostgresConnection.ScalarAsync(connection, $"SELECT pg_ls_dir('{CopyPlace.LostAndFound}', true, false)", cancellationToken);
+            await PostgresConnection.ScalarAsync(
+                connection, $"SELECT pg_ls_dir('{CopyPlace.LostAndFound}', true, false)", cancellationToken);
             return null;
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {
             // A role that may not ask gets the same code.
-            return e.MessageText.Contains(CopyPlace.LostAndFound, StringComparison.Ordinal) ? $"on {Upstream.Name} {CopyObstacle.Unreadable}" : null;
+            return e.MessageText.Contains(CopyPlace.LostAndFound, StringComparison.Ordinal)
+                ? $"on {Upstream.Name} {CopyObstacle.Unreadable}"
+                : null;
         }
     }
 
@@ -160,7 +177,8 @@ internal sealed class UpstreamLink
             : null;
     }
 
-    private static async Task<TimelineHistory> ReadHistoryAsync(NpgsqlConnection connection, int timeline, CancellationToken cancellationToken)
+    private static async Task<TimelineHistory> ReadHistoryAsync(
+        NpgsqlConnection connection, int timeline, CancellationToken cancellationToken)
     {
         if (timeline == 1)
         {
@@ -194,7 +212,8 @@ internal sealed class UpstreamLink
             arguments = arguments.With("options", $"{given} {OwnSession.Options}");
         }
 
-        return (Patience.Where(p => info[p.Keyword] is null).Aggregate(arguments, (all, p) => all.With(p.Keyword, p.Value)).ToString(), environment);
+        return (Patience.Where(p => info[p.Keyword] is null).Aggregate(arguments, (all, p) => all.With(p.Keyword, p.Value)).ToString(),
+            environment);
     }
 
     private string? PasswordOf(ConnectionInfo info) => info["password"] ?? (info["user"] == _options.User ? _options.Password : null);
@@ -206,7 +225,8 @@ internal sealed class UpstreamLink
             Host = Upstream.Host,
             Port = Upstream.Port,
             Username = info["user"],
-            Password = PasswordOf(info) ?? PasswordFile.Lookup(info["passfile"], Upstream.Host, Upstream.Port, database, info["user"] ?? ""),
+            Password = PasswordOf(info)
+                ?? PasswordFile.Lookup(info["passfile"], Upstream.Host, Upstream.Port, database, info["user"] ?? ""),
             Passfile = PasswordFile.None,
             Database = database,
             ApplicationName = PostgresConnection.ApplicationName,

@@ -5,8 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Reads the frames of WAL records from the segments of a server that does not run, to find where its WAL ends. pg_waldump would say so only in the words
-/// of an error. The layout is the same in PostgreSQL 14 to 18.
+/// Reads the frames of WAL records from the segments of a server that does not run, to find where its WAL ends. pg_waldump would say so
+/// only in the words of an error. The layout is the same in PostgreSQL 14 to 18.
 /// </summary>
 internal sealed class WalReader(string walDirectory, TimelineHistory history, int segmentBytes, int pageBytes) : IDisposable
 {
@@ -29,7 +29,9 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
     /// <summary>Ends a search for the end of much WAL.</summary>
     internal CancellationToken Cancellation { get; init; }
 
-    /// <summary>Where the last whole record ends, reading on from <paramref name="start"/>; null when not even that one can be read.</summary>
+    /// <summary>
+    /// Where the last whole record ends, reading on from <paramref name="start"/>; null when not even that one can be read.
+    /// </summary>
     internal Lsn? FindEnd(Lsn start)
     {
         Lsn? end = null;
@@ -76,14 +78,20 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
         static ulong Aligned(ulong length) => (length + Alignment - 1) / Alignment * Alignment;
     }
 
-    /// <summary>As <see cref="FindEnd"/>, from the end of a record on, which a server has replayed; that very place when no whole record follows.</summary>
+    /// <summary>
+    /// As <see cref="FindEnd"/>, from the end of a record on, which a server has replayed; that very place when no whole record follows.
+    /// </summary>
     internal Lsn FindEndAfter(Lsn replayed)
     {
-        // What a segment held before it was used again may begin right there too, and names another predecessor than the one that ends there.
+        // What a segment held before it was used again may begin right there too, and names another predecessor than the one that ends
+        // there.
         return Read(replayed) is { } next && Read(next.Previous)?.End == replayed ? FindEnd(replayed) ?? replayed : replayed;
     }
 
-    /// <summary>The last checkpoint before <paramref name="limit"/>, going back from the record at <paramref name="start"/>; null when WAL is missing.</summary>
+    /// <summary>
+    /// The last checkpoint before <paramref name="limit"/>, going back from the record at <paramref name="start"/>; null when WAL is
+    /// missing.
+    /// </summary>
     internal Lsn? FindCheckpointBefore(Lsn limit, Lsn start)
     {
         var record = Read(start);
@@ -130,7 +138,8 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
             end += _segmentBytes - (end % _segmentBytes);
         }
 
-        return new WalRecord(new Lsn(begin), new Lsn(end), new Lsn(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(8))), manager, info);
+        return new WalRecord(
+            new Lsn(begin), new Lsn(end), new Lsn(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(8))), manager, info);
     }
 
     public void Dispose() => _segment.File?.Dispose();
@@ -164,7 +173,9 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
         return (at + Alignment - 1) / Alignment * Alignment;
     }
 
-    /// <summary>After a crash in the middle of a record the server goes on at the next page, which says so; null when it does not.</summary>
+    /// <summary>
+    /// After a crash in the middle of a record the server goes on at the next page, which says so; null when it does not.
+    /// </summary>
     private WalRecord? Overwritten(ulong begin)
     {
         var next = (begin / (ulong)_page.Length * (ulong)_page.Length) + (ulong)_page.Length;
@@ -218,7 +229,8 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
             .Where(timeline => history.BeginOf(timeline).Value / _segmentBytes <= number)
             .Select(timeline => Path.Combine(walDirectory, WalSegment.Name(timeline, number, _segmentBytes)))
             .FirstOrDefault(File.Exists);
-        _segment = (number, file is null ? null : new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, 1 << 17));
+        _segment = (number,
+            file is null ? null : new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, 1 << 17));
         return _segment.File;
     }
 

@@ -6,8 +6,9 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Writers on the clients' route: each has a connection of its own and commits one row after the other, into a table that belongs to this run and
-/// has no constraint that could hide a doubled commit. Works through a pooler in transaction mode: nothing is prepared, nothing set.
+/// Writers on the clients' route: each has a connection of its own and commits one row after the other, into a table that belongs to this
+/// run and has no constraint that could hide a doubled commit. Works through a pooler in transaction mode: nothing is prepared, nothing
+/// set.
 /// </summary>
 internal sealed class WriteLoad : IAsyncDisposable
 {
@@ -59,7 +60,9 @@ internal sealed class WriteLoad : IAsyncDisposable
     /// <summary>The run's table, quoted, when it could not be dropped; null otherwise. Known once this is disposed.</summary>
     public string? LeftBehind { get; private set; }
 
-    /// <summary>Makes the table, connects every writer, and returns when each has had a commit acknowledged: from then on gaps count.</summary>
+    /// <summary>
+    /// Makes the table, connects every writer, and returns when each has had a commit acknowledged: from then on gaps count.
+    /// </summary>
     /// <exception cref="PgClusterException">The options cannot be used, or the route does not take a commit.</exception>
     public static async Task<WriteLoad> StartAsync(WriteGapOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -84,10 +87,12 @@ internal sealed class WriteLoad : IAsyncDisposable
     }
 
     /// <summary>
-    /// Lets the commits in flight end, reads the table back and says what the writers saw. A writer whose commit does not end within the drain
-    /// timeout is cut off, which counts as an error.
+    /// Lets the commits in flight end, reads the table back and says what the writers saw. A writer whose commit does not end within the
+    /// drain timeout is cut off, which counts as an error.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: the table could not be read back within the verify timeout.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PostgresUnavailable"/>: the table could not be read back within the verify timeout.
+    /// </exception>
     public async Task<WriteGapReport> StopAsync(CancellationToken cancellationToken)
     {
         var stopAskedAt = _time.GetTimestamp();
@@ -162,7 +167,9 @@ internal sealed class WriteLoad : IAsyncDisposable
             _created = true;
             try
             {
-                await ExecuteAsync(connection, $"create table {_table} (writer int4 not null, number int8 not null) with (autovacuum_enabled = off)", cancellationToken);
+                await ExecuteAsync(
+                    connection, $"create table {_table} (writer int4 not null, number int8 not null) with (autovacuum_enabled = off)",
+                    cancellationToken);
             }
             catch (PostgresException)
             {
@@ -199,7 +206,8 @@ internal sealed class WriteLoad : IAsyncDisposable
             }
             catch (Exception e) when (IsOfRoute(e))
             {
-                _ledger.Fail(writer, e is OperationCanceledException ? "the commit did not end before the writers were given up on" : Describe(e));
+                _ledger.Fail(
+                    writer, e is OperationCanceledException ? "the commit did not end before the writers were given up on" : Describe(e));
                 _connections[writer] = null;
                 await CloseAsync(connection);
                 continue;
@@ -217,7 +225,8 @@ internal sealed class WriteLoad : IAsyncDisposable
     {
         if (failures > 0)
         {
-            // Rests are bounded so that the end of a gap is seen within milliseconds by some writer, and uneven so that the writers do not come all at once.
+            // Rests are bounded so that the end of a gap is seen within milliseconds by some writer, and uneven so that the writers do not
+            // come all at once.
             var longest = TimeSpan.FromMilliseconds(Math.Max(100, _options.Writers));
             var rest = Math.Min(longest.TotalMilliseconds, FirstRetry.TotalMilliseconds * Math.Pow(2, Math.Min(failures, 16)));
             await Task.Delay(TimeSpan.FromMilliseconds(rest * (0.5 + (Random.Shared.NextDouble() / 2))), _time, _stop.Token)
@@ -262,12 +271,16 @@ internal sealed class WriteLoad : IAsyncDisposable
                 if (budget.IsOver)
                 {
                     throw Explain(
-                        string.Create(CultureInfo.InvariantCulture, $"did not give the writers' table back within {_options.VerifyTimeout.TotalSeconds:0.###} s, so lost commits are not known"),
+                        string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"did not give the writers' table back within {_options.VerifyTimeout.TotalSeconds:0.###} s, "
+                                + $"so lost commits are not known"),
                         last ?? e);
                 }
 
                 last = e;
-                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, budget.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, budget.Token)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -276,7 +289,8 @@ internal sealed class WriteLoad : IAsyncDisposable
     {
         await using (var connection = await _source.OpenConnectionAsync(cancellationToken))
         {
-            await using (var rows = await connection.BeginBinaryExportAsync($"copy {_table} (writer, number) to stdout (format binary)", cancellationToken))
+            await using (var rows = await connection.BeginBinaryExportAsync(
+                $"copy {_table} (writer, number) to stdout (format binary)", cancellationToken))
             {
                 while (await rows.StartRowAsync(cancellationToken) >= 0)
                 {
@@ -305,7 +319,8 @@ internal sealed class WriteLoad : IAsyncDisposable
             }
             catch (Exception e) when (IsOfRoute(e))
             {
-                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, budget.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, budget.Token)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -338,7 +353,8 @@ internal sealed class WriteLoad : IAsyncDisposable
     private PgClusterException Explain(string what, Exception cause) => new(
         (cause as PostgresException)?.SqlState switch
         {
-            PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification or PostgresErrorCodes.InsufficientPrivilege => Reason.AccessDenied,
+            PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification
+                or PostgresErrorCodes.InsufficientPrivilege => Reason.AccessDenied,
             PostgresErrorCodes.InvalidSchemaName or PostgresErrorCodes.InvalidCatalogName => Reason.InvalidArgument,
             _ => Reason.PostgresUnavailable,
         },

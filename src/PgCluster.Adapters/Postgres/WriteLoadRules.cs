@@ -30,7 +30,8 @@ internal static class WriteLoadRules
         {
             throw Wrong(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{name} is {value.TotalSeconds:0.###} s; expected {(whole ? "whole seconds, " : "")}{least.TotalSeconds:0.###} to {most.TotalSeconds:0.###} s"));
+                $"{name} is {value.TotalSeconds:0.###} s; expected {(whole ? "whole seconds, " : "")}{least.TotalSeconds:0.###} to "
+                    + $"{most.TotalSeconds:0.###} s"));
         }
     }
 

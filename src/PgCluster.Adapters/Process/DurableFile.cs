@@ -26,8 +26,8 @@ internal static class DurableFile
     }
 
     /// <summary>
-    /// The same for a file that others write too: says what it has replaced, so that nothing is lost which came after the caller's last look. On a file system
-    /// that cannot let two files change places it is what stood there a moment before.
+    /// The same for a file that others write too: says what it has replaced, so that nothing is lost which came after the caller's last
+    /// look. On a file system that cannot let two files change places it is what stood there a moment before.
     /// </summary>
     /// <returns>What the file held until now; empty where there was none.</returns>
     internal static string Exchange(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush)
@@ -49,7 +49,10 @@ internal static class DurableFile
     }
 
     /// <summary>A file's text; empty where there is none.</summary>
-    /// <param name="owner">Who writes in its directory: what that user may not read is not read for them, wherever a link leads. Null for this process's own user.</param>
+    /// <param name="owner">
+    /// Who writes in its directory: what that user may not read is not read for them, wherever a link leads. Null for this process's own
+    /// user.
+    /// </param>
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
     internal static string ReadOrEmpty(string path, OsAccount? owner = null)
     {
@@ -59,9 +62,12 @@ internal static class DurableFile
         }
 
         using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-        if (owner is not null && !OperatingSystem.IsWindows() && OsAccount.OwnerOf(stream) != owner.UserId && (File.GetUnixFileMode(stream.SafeFileHandle) & UnixFileMode.OtherRead) == 0)
+        if (owner is not null && !OperatingSystem.IsWindows() && OsAccount.OwnerOf(stream) != owner.UserId
+            && (File.GetUnixFileMode(stream.SafeFileHandle) & UnixFileMode.OtherRead) == 0)
         {
-            throw new PgClusterException(Reason.AccessDenied, $"'{path}' is no file that user {owner.UserId} may read, or leads to one: give it to that user.") { Target = path };
+            throw new PgClusterException(
+                Reason.AccessDenied,
+                $"'{path}' is no file that user {owner.UserId} may read, or leads to one: give it to that user.") { Target = path };
         }
 
         using var reader = new StreamReader(stream);

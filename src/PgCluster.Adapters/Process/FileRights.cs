@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>
-/// Lets this thread of root's use files with another user's rights until it is disposed: wherever that user's links lead, the kernel allows what it would allow that user.
-/// A ref struct, so that no await can take the work to another thread.
+/// Lets this thread of root's use files with another user's rights until it is disposed: wherever that user's links lead, the kernel allows
+/// what it would allow that user. A ref struct, so that no await can take the work to another thread.
 /// </summary>
 internal readonly ref partial struct FileRights
 {
@@ -29,10 +29,15 @@ internal readonly ref partial struct FileRights
     }
 
     /// <summary>Those of a user; nothing changes for null, or for a thread that is not root's.</summary>
-    internal static FileRights Of(OsAccount? user) => user is not null && OsAccount.IsRoot && SetUser(Ask) == 0 ? new FileRights(user) : default;
+    internal static FileRights Of(OsAccount? user) =>
+        user is not null && OsAccount.IsRoot && SetUser(Ask) == 0 ? new FileRights(user) : default;
 
-    /// <summary>The same for work at a path, unless every directory above it is root's: nobody has put a link there, and the user may not write there.</summary>
-    internal static FileRights At(string path, OsAccount? user) => Of(user is not null && OsAccount.IsRoot && !IsAllRoots(Path.GetDirectoryName(Path.GetFullPath(path))) ? user : null);
+    /// <summary>
+    /// The same for work at a path, unless every directory above it is root's: nobody has put a link there, and the user may not write
+    /// there.
+    /// </summary>
+    internal static FileRights At(string path, OsAccount? user) =>
+        Of(user is not null && OsAccount.IsRoot && !IsAllRoots(Path.GetDirectoryName(Path.GetFullPath(path))) ? user : null);
 
     public void Dispose()
     {
@@ -45,7 +50,8 @@ internal readonly ref partial struct FileRights
     }
 
     private static bool IsAllRoots(string? directory) =>
-        directory is null || (IsAllRoots(Path.GetDirectoryName(directory)) && (!Directory.Exists(directory) || OsAccount.OwnerOf(directory) == 0));
+        directory is null
+        || (IsAllRoots(Path.GetDirectoryName(directory)) && (!Directory.Exists(directory) || OsAccount.OwnerOf(directory) == 0));
 
     // The C library's setgroups would change every thread.
     private static void SetGroups(uint[] groups) => _ = RuntimeInformation.ProcessArchitecture switch

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>
-/// Hands out free TCP ports of 127.0.0.1, none of them twice: neither by this process nor by another one that uses this class at the same time.
-/// A port is kept from others until this is disposed, so dispose it when whoever uses the ports listens.
+/// Hands out free TCP ports of 127.0.0.1, none of them twice: neither by this process nor by another one that uses this class at the same
+/// time. A port is kept from others until this is disposed, so dispose it when whoever uses the ports listens.
 /// </summary>
 internal sealed class LoopbackPorts : IDisposable
 {
@@ -33,7 +33,8 @@ internal sealed class LoopbackPorts : IDisposable
         }
 
         throw new PgClusterException(
-            Reason.PlaygroundFailed, string.Create(CultureInfo.InvariantCulture, $"No TCP port from {First} to {end - 1} is free on 127.0.0.1."));
+            Reason.PlaygroundFailed,
+            string.Create(CultureInfo.InvariantCulture, $"No TCP port from {First} to {end - 1} is free on 127.0.0.1."));
     }
 
     public void Dispose()
@@ -71,7 +72,9 @@ internal sealed class LoopbackPorts : IDisposable
     {
         const string File = "/proc/sys/net/ipv4/ip_local_port_range";
         return System.IO.File.Exists(File)
-            && int.TryParse(System.IO.File.ReadAllText(File).AsSpan().TrimStart().ToString().Split('\t', ' ')[0], CultureInfo.InvariantCulture, out var port)
+            && int.TryParse(
+                System.IO.File.ReadAllText(File).AsSpan().TrimStart().ToString().Split('\t', ' ')[0], CultureInfo.InvariantCulture,
+                out var port)
             ? port
             : 32_768;
     }

@@ -7,7 +7,9 @@ namespace PgCluster.Adapters.Process;
 /// <summary>Creates a file that has its permissions before it has any content.</summary>
 internal static class NewFile
 {
-    /// <summary>Opens it for writing. On Windows a mode without read access for group and others becomes an ACL for the current user.</summary>
+    /// <summary>
+    /// Opens it for writing. On Windows a mode without read access for group and others becomes an ACL for the current user.
+    /// </summary>
     /// <exception cref="IOException">The file exists, or cannot be created.</exception>
     public static FileStream Create(string path, UnixFileMode mode)
     {

@@ -54,7 +54,9 @@ internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
         }
     }
 
-    /// <summary>Completes when the process has ended, its zombie included; within a millisecond where the kernel has pidfd_open (5.3).</summary>
+    /// <summary>
+    /// Completes when the process has ended, its zombie included; within a millisecond where the kernel has pidfd_open (5.3).
+    /// </summary>
     public async Task WaitForExitAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var descriptor = Posix.OpenPidfd(Pid);

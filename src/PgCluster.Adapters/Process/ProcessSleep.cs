@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>Whether a process sleeps, and since when: two looks with the same count and both asleep are of one and the same sleep.</summary>
+/// <summary>
+/// Whether a process sleeps, and since when: two looks with the same count and both asleep are of one and the same sleep.
+/// </summary>
 /// <param name="IsAsleep">True when it waits for something that a signal would end.</param>
 /// <param name="PendingSignals">Signals that were sent and not yet taken, bit 0 for signal 1.</param>
 /// <param name="Switches">How often it gave the processor away.</param>

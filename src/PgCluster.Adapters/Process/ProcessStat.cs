@@ -20,7 +20,9 @@ internal sealed record ProcessStat(string Command, char State, int ParentPid, in
     {
         try
         {
-            return pid > 0 ? Parse(File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/stat"), Encoding.UTF8)) : null;
+            return pid > 0
+                ? Parse(File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/stat"), Encoding.UTF8))
+                : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

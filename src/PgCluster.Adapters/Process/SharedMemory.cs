@@ -6,7 +6,8 @@ namespace PgCluster.Adapters.Process;
 internal static class SharedMemory
 {
     /// <summary>
-    /// Removes a segment when it still is the one that <paramref name="creatorPid"/> made and nobody is attached to it any more. True when it was removed.
+    /// Removes a segment when it still is the one that <paramref name="creatorPid"/> made and nobody is attached to it any more. True when
+    /// it was removed.
     /// </summary>
     /// <param name="id">Its identifier.</param>
     /// <param name="creatorPid">The process that made it.</param>
@@ -20,7 +21,8 @@ internal static class SharedMemory
 
         var lines = File.ReadAllLines(Table);
         var columns = Split(lines[0]);
-        var (idColumn, creator, attached) = (Array.IndexOf(columns, "shmid"), Array.IndexOf(columns, "cpid"), Array.IndexOf(columns, "nattch"));
+        var (idColumn, creator, attached) =
+            (Array.IndexOf(columns, "shmid"), Array.IndexOf(columns, "cpid"), Array.IndexOf(columns, "nattch"));
         return lines.Skip(1).Select(Split).Any(row =>
                 row[idColumn] == id.ToString(CultureInfo.InvariantCulture)
                 && row[creator] == creatorPid.ToString(CultureInfo.InvariantCulture)

@@ -11,12 +11,15 @@ using Tomlyn.Syntax;
 namespace PgCluster.Adapters.Toml;
 
 /// <summary>
-/// Reads TOML 1.1, however an editor saved it. A text that is not valid is a <see cref="PgClusterException"/> with <see cref="Reason.InvalidConfiguration"/> whose
-/// message begins with <c>file:line:column:</c>. Line and column count from 1; a column is one Unicode code point.
+/// Reads TOML 1.1, however an editor saved it. A text that is not valid is a <see cref="PgClusterException"/> with
+/// <see cref="Reason.InvalidConfiguration"/> whose message begins with <c>file:line:column:</c>. Line and column count from 1; a column is
+/// one Unicode code point.
 /// </summary>
 internal static partial class TomlReader
 {
-    /// <summary>Tables and arrays may lie this deep in each other, and a key may have this many parts: a hostile file must not exhaust the stack.</summary>
+    /// <summary>
+    /// Tables and arrays may lie this deep in each other, and a key may have this many parts: a hostile file must not exhaust the stack.
+    /// </summary>
     public const int MaximumDepth = 32;
 
     const char ByteOrderMark = '\uFEFF';
@@ -40,11 +43,15 @@ internal static partial class TomlReader
     {
         // Old Macs ended lines with a carriage return. Elsewhere a lone one is invisible, and what follows may look like part of a comment.
         text = text.TrimStart(ByteOrderMark);
-        text = text.Contains('\n', StringComparison.Ordinal) ? text.Replace("\r\n", "\n", StringComparison.Ordinal) : text.Replace('\r', '\n');
+        text = text.Contains('\n', StringComparison.Ordinal)
+            ? text.Replace("\r\n", "\n", StringComparison.Ordinal)
+            : text.Replace('\r', '\n');
         if (Forbidden.Match(text) is { Success: true } forbidden)
         {
             var code = $"{(int)forbidden.Value[0]:X4}";
-            throw Error(fileName, PositionAt(text, forbidden.Index), $"the character U+{code}, which no text has", $"text, or \\u{code} in a string");
+            throw Error(
+                fileName, PositionAt(text, forbidden.Index), $"the character U+{code}, which no text has",
+                $"text, or \\u{code} in a string");
         }
 
         DocumentSyntax document;
@@ -90,56 +97,75 @@ internal static partial class TomlReader
     }
 
     internal static PgClusterException Twice(string fileName, SourcePosition position, string key, int firstLine) =>
-        Error(fileName, position, $"{TomlText.Quote(key)} is defined twice, first in line {firstLine}", "each key and table once, or [[ ]] around every header of an array of tables");
+        Error(
+            fileName, position, $"{TomlText.Quote(key)} is defined twice, first in line {firstLine}",
+            "each key and table once, or [[ ]] around every header of an array of tables");
 
     internal static PgClusterException TooLarge(string fileName, SourcePosition position) =>
-        Error(fileName, position, "a number that does not fit in 64 bits", $"integers from {long.MinValue} to {long.MaxValue}, and others up to 1.797e308");
+        Error(
+            fileName, position, "a number that does not fit in 64 bits",
+            $"integers from {long.MinValue} to {long.MaxValue}, and others up to 1.797e308");
 
     internal static PgClusterException TooDeep(string fileName, SourcePosition position) =>
         Error(fileName, position, "nested too deeply", $"at most {MaximumDepth} levels");
 
     static PgClusterException Error(string fileName, SourcePosition position, string wrong, string expected) =>
-        new(Reason.InvalidConfiguration, $"{fileName}:{position.Line}:{position.Column}: {wrong}; expected {expected}") { Target = fileName };
+        new(Reason.InvalidConfiguration, $"{fileName}:{position.Line}:{position.Column}: {wrong}; expected {expected}")
+        {
+            Target = fileName
+        };
 
     /// <summary>
     /// For an array or inline table that is still open at the end of the file, the parser reports offset 0. A real error is there only
     /// when the first character cannot begin a line.
     /// </summary>
     static int OffsetOf(DiagnosticMessage diagnostic, string text) =>
-        diagnostic.Span.Offset == 0 && text is [var first, ..] && (char.IsAsciiLetterOrDigit(first) || "_-[#\"' \t\n".Contains(first, StringComparison.Ordinal))
+        diagnostic.Span.Offset == 0 && text is [var first, ..]
+            && (char.IsAsciiLetterOrDigit(first) || "_-[#\"' \t\n".Contains(first, StringComparison.Ordinal))
             ? int.MaxValue
             : diagnostic.Span.Offset;
 
-    /// <summary>Says in plain words what the parser found first. Its own sentences name its tokens, and repeat values, which may be secret.</summary>
+    /// <summary>
+    /// Says in plain words what the parser found first. Its own sentences name its tokens, and repeat values, which may be secret.
+    /// </summary>
     static PgClusterException Explain(DiagnosticMessage first, DocumentSyntax document, string text, string fileName)
     {
         var at = Math.Min(OffsetOf(first, text), text.Length);
         if (Redefinition.Match(first.Message) is { Success: true } twice)
         {
             // The place of a header is its bracket.
-            return Twice(fileName, PositionAt(text, at + text.AsSpan(at).IndexOfAnyExcept('[')), twice.Groups["key"].Value, int.Parse(twice.Groups["line"].Value, CultureInfo.InvariantCulture));
+            return Twice(
+                fileName, PositionAt(text, at + text.AsSpan(at).IndexOfAnyExcept('[')), twice.Groups["key"].Value,
+                int.Parse(twice.Groups["line"].Value, CultureInfo.InvariantCulture));
         }
 
         if (Begins("Invalid escape") || Begins("Unexpected escape") || Begins("Invalid Unicode"))
         {
-            return At(text.LastIndexOf('\\', Math.Min(at, text.Length - 1)), "a backslash that begins no escape", @"\\, \"", \n, \u00E9 or the like, or single quotes, between which it is a backslash");
+            return At(
+                text.LastIndexOf('\\', Math.Min(at, text.Length - 1)), "a backslash that begins no escape",
+                @"\\, \"", \n, \u00E9 or the like, or single quotes, between which it is a backslash");
         }
 
         if (Begins("Invalid newline") || Begins("Invalid End-Of-File"))
         {
-            var opening = document.Descendants().OfType<StringValueSyntax>().Select(value => value.Span.Offset).Where(offset => offset <= at).DefaultIfEmpty(at).Max();
+            var opening = document.Descendants().OfType<StringValueSyntax>().Select(value => value.Span.Offset)
+                .Where(offset => offset <= at).DefaultIfEmpty(at).Max();
             return At(opening, "a string that does not end", "its closing quotes");
         }
 
         // The parser may stop in the middle of a value, as in 10.0.0.1, which begins like a number.
         var start = text.AsSpan(0, at).LastIndexOfAny(Delimiters) + 1;
-        var isBare = at < text.Length && char.IsAscii(text[at]) && !Delimiters.Contains(text[at]) && text.AsSpan(0, start).TrimEnd() is [.., '=' or ',' or '['];
+        var isBare = at < text.Length && char.IsAscii(text[at]) && !Delimiters.Contains(text[at])
+            && text.AsSpan(0, start).TrimEnd() is [.., '=' or ',' or '['];
         return Begins("Unable to parse integer") ? TooLarge(fileName, PositionAt(text, at))
             : Begins("Expecting `=`") ? Unexpected("=")
             : Ends("`closebracketdouble`)") ? Unexpected("]]")
             : Ends("`closebracket`)") ? Unexpected("]")
             : Ends("for a base key") || Ends("] found") ? Unexpected("a key: letters, digits, - and _, or anything in quotes")
-            : isBare ? At(start, "a value without quotes that is no number, date, time, true or false", "quotes if it is a string, else a number without leading zeros, 2026-01-31 or 23:59:00")
+            : isBare
+                ? At(
+                    start, "a value without quotes that is no number, date, time, true or false",
+                    "quotes if it is a string, else a number without leading zeros, 2026-01-31 or 23:59:00")
             : Ends("`newline`") ? Unexpected("the end of the line or a comment")
             : Ends("a value") ? Unexpected("a string in quotes, a number, true, false, a date or time, an array or an inline table")
             : Ends("for an array") || Begins("Missing a `,`") ? Unexpected("a comma or ]")

@@ -35,16 +35,20 @@ sealed class TomlTree(string fileName)
         }
     }
 
-    ConfigValue.Table Enter(ConfigValue.Table table, IEnumerable<Key> path) => path.Aggregate(table, (parent, key) => Enter(parent, key, key.Position));
+    ConfigValue.Table Enter(ConfigValue.Table table, IEnumerable<Key> path) =>
+        path.Aggregate(table, (parent, key) => Enter(parent, key, key.Position));
 
-    /// <summary>The table under a key, made when there is none. Only tables and arrays that headers and dotted keys made are lists, and grow.</summary>
+    /// <summary>
+    /// The table under a key, made when there is none. Only tables and arrays that headers and dotted keys made are lists, and grow.
+    /// </summary>
     ConfigValue.Table Enter(ConfigValue.Table parent, Key key, SourcePosition position, bool isElement = false)
     {
         var entry = parent.Entries.FirstOrDefault(entry => entry.Key == key.Name);
         if (entry is null)
         {
             var table = NewTable(position);
-            ((List<ConfigEntry>)parent.Entries).Add(new(key.Name, key.Position, isElement ? new ConfigValue.List(new List<ConfigValue> { table }, position) : table));
+            ((List<ConfigEntry>)parent.Entries)
+                .Add(new(key.Name, key.Position, isElement ? new ConfigValue.List(new List<ConfigValue> { table }, position) : table));
             return table;
         }
 
@@ -81,7 +85,8 @@ sealed class TomlTree(string fileName)
                 return table with { Entries = table.Entries.ToArray() };
 
             // The parser lets both pass. Hexadecimal numbers have no sign, and infinity is written inf.
-            case IntegerValueSyntax { Value: < 0, Token.TokenKind: not TokenKind.Integer } or FloatValueSyntax { Value: double.PositiveInfinity or double.NegativeInfinity, Token.TokenKind: TokenKind.Float }:
+            case IntegerValueSyntax { Value: < 0, Token.TokenKind: not TokenKind.Integer }
+                or FloatValueSyntax { Value: double.PositiveInfinity or double.NegativeInfinity, Token.TokenKind: TokenKind.Float }:
                 throw TomlReader.TooLarge(fileName, position);
             case IntegerValueSyntax integer:
                 return new ConfigValue.Integer(integer.Value, position);
@@ -102,8 +107,11 @@ sealed class TomlTree(string fileName)
     (Key[] Path, Key Last) Split(KeySyntax syntax)
     {
         var parts = syntax.DotKeys.Select(dotted => dotted.Key!).Prepend(syntax.Key!)
-            .Select(part => new Key(part is StringValueSyntax quoted ? quoted.Value! : ((BareKeySyntax)part).Key!.Text!, PositionOf(part))).ToArray();
-        return parts.Length <= TomlReader.MaximumDepth ? (parts[..^1], parts[^1]) : throw TomlReader.TooDeep(fileName, parts[TomlReader.MaximumDepth].Position);
+            .Select(part => new Key(part is StringValueSyntax quoted ? quoted.Value! : ((BareKeySyntax)part).Key!.Text!, PositionOf(part)))
+            .ToArray();
+        return parts.Length <= TomlReader.MaximumDepth
+            ? (parts[..^1], parts[^1])
+            : throw TomlReader.TooDeep(fileName, parts[TomlReader.MaximumDepth].Position);
     }
 
     static ConfigValue.Table NewTable(SourcePosition position) => new(new List<ConfigEntry>(), position);

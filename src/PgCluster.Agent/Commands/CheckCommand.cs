@@ -8,7 +8,10 @@ internal static class CheckCommand
 {
     public static Command Create()
     {
-        var command = new Command("check", "Checks everything that the cluster's health and its next failover depend on. Changes nothing; exit code 1 when a check failed.");
+        var command = new Command(
+            "check",
+            "Checks everything that the cluster's health and its next failover depend on. Changes nothing; "
+                + "exit code 1 when a check failed.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -21,7 +24,8 @@ internal static class CheckCommand
             {
                 Output.Table(
                     ["Check", "Status", "Detail"],
-                    checks.Select(c => (string[])[c.Name, c.Status.ToString(), c.Remedy.Length > 0 ? $"{c.Evidence} -- {c.Remedy}" : c.Evidence]));
+                    checks.Select(
+                        c => (string[])[c.Name, c.Status.ToString(), c.Remedy.Length > 0 ? $"{c.Evidence} -- {c.Remedy}" : c.Evidence]));
             }
 
             return ClusterConnection.IsSound(checks) ? ExitCodes.Done : ExitCodes.Failed;

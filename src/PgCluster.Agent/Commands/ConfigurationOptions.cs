@@ -4,7 +4,9 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>The options every command takes: the configuration file, and one flag for each option of the configuration that stands alone.</summary>
+/// <summary>
+/// The options every command takes: the configuration file, and one flag for each option of the configuration that stands alone.
+/// </summary>
 internal static class ConfigurationOptions
 {
     public static Option<string?> ConfigFile { get; } = new("--config-file", "-c")
@@ -17,7 +19,10 @@ internal static class ConfigurationOptions
 
     // Hidden: they would bury the commands' own options in every help; 'config show' lists them with their meaning.
     private static readonly (string Path, Option<string?> Option)[] Flags =
-        [.. ConfigSchema.Options.Where(o => o.Flag is not null).Select(o => (o.Path, new Option<string?>(o.Flag!) { Description = o.Help, Recursive = true, Hidden = true }))];
+        [
+            .. ConfigSchema.Options.Where(o => o.Flag is not null)
+                .Select(o => (o.Path, new Option<string?>(o.Flag!) { Description = o.Help, Recursive = true, Hidden = true }))
+        ];
 
     public static void AddTo(RootCommand root)
     {
@@ -29,7 +34,8 @@ internal static class ConfigurationOptions
         }
     }
 
-    public static LoadedConfig Load(ParseResult parsed, string? file = null) => ClusterConfiguration.Load(file ?? parsed.GetValue(ConfigFile), Overrides(parsed));
+    public static LoadedConfig Load(ParseResult parsed, string? file = null) =>
+        ClusterConfiguration.Load(file ?? parsed.GetValue(ConfigFile), Overrides(parsed));
 
     public static ClusterConnection Open(ParseResult parsed) => ClusterConnection.Open(parsed.GetValue(ConfigFile), Overrides(parsed));
 

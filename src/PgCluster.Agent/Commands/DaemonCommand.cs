@@ -8,11 +8,15 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>What the commands that run until they are told to end have in common: they need Linux, and another process can be started to see whether it could follow them.</summary>
+/// <summary>
+/// What the commands that run until they are told to end have in common: they need Linux, and another process can be started to see whether
+/// it could follow them.
+/// </summary>
 internal static partial class DaemonCommand
 {
     // Hidden: a daemon gives it to the one it starts.
-    private static readonly Option<bool> Rehearses = new(SuccessorLauncher.RehearsalOption) { Description = "Take over as far as that can be done without doing it.", Hidden = true };
+    private static readonly Option<bool> Rehearses = new(
+        SuccessorLauncher.RehearsalOption) { Description = "Take over as far as that can be done without doing it.", Hidden = true };
 
     /// <summary>Makes one of them.</summary>
     /// <param name="command">Its name, help and options.</param>
@@ -58,7 +62,9 @@ internal static partial class DaemonCommand
         var warnings = AccessCheckup.Run(config, SecretFile.FindOpen(config)).Where(check => check.Status != CheckStatus.Passed).ToList();
         if (OsAccount.IsRoot)
         {
-            warnings.Add(new("Root", CheckStatus.Warning, "this daemon runs as root, and so does whoever takes it over", "run it as the user of PostgreSQL or PgBouncer, as the units do"));
+            warnings.Add(new(
+                "Root", CheckStatus.Warning, "this daemon runs as root, and so does whoever takes it over",
+                "run it as the user of PostgreSQL or PgBouncer, as the units do"));
         }
 
         if (warnings.Count > 0)

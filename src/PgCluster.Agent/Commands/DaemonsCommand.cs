@@ -10,7 +10,8 @@ internal static class DaemonsCommand
 {
     public static Command Create()
     {
-        var command = new Command("daemons", "Shows the processes of supervise, proxy and observe.") { Upgrade(), Rehearse(), Stop(), Reload() };
+        var command = new Command(
+            "daemons", "Shows the processes of supervise, proxy and observe.") { Upgrade(), Rehearse(), Stop(), Reload() };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -25,7 +26,8 @@ internal static class DaemonsCommand
                     ["Name", "Machine", "Pid", "State", "Version", "Connections", "Detail"],
                     daemons.Select(d => (string[])
                     [
-                        d.Name, d.Machine, d.Pid.ToString(CultureInfo.InvariantCulture), d.State.ToString(), d.Version, d.Connections.ToString(CultureInfo.InvariantCulture),
+                        d.Name, d.Machine, d.Pid.ToString(CultureInfo.InvariantCulture), d.State.ToString(), d.Version,
+                        d.Connections.ToString(CultureInfo.InvariantCulture),
                         d.Error ?? string.Join(", ", d.Listeners),
                     ]));
             }
@@ -37,9 +39,14 @@ internal static class DaemonsCommand
 
     private static Command Upgrade()
     {
-        var names = new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
+        var names =
+            new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
         var drain = UpToADay("--drain-timeout", "How long streams of an old process may go on; agent.drain_timeout when not given.");
-        var command = new Command("upgrade", "Replaces daemons by new processes of the installed program, one by one, the primary's agent last.") { names, drain, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
+        var command = new Command(
+            "upgrade", "Replaces daemons by new processes of the installed program, one by one, the primary's agent last.")
+        {
+            names, drain, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -52,7 +59,8 @@ internal static class DaemonsCommand
             };
             return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
-                Summary = report => $"{report.Outcome}: replaced {report.DoneOn(StepNames.Follow)}; {report.DurationSeconds:0.000} s in all.",
+                Summary = report =>
+                    $"{report.Outcome}: replaced {report.DoneOn(StepNames.Follow)}; {report.DurationSeconds:0.000} s in all.",
             }.RunAsync(cancellationToken);
         });
         return command;
@@ -60,13 +68,16 @@ internal static class DaemonsCommand
 
     private static Command Rehearse()
     {
-        var names = new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
-        var command = new Command("rehearse", "Starts the daemons' programs to see whether they could take over; the daemons go on.") { names };
+        var names =
+            new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
+        var command = new Command(
+            "rehearse", "Starts the daemons' programs to see whether they could take over; the daemons go on.") { names };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var rehearsals = new List<DaemonRehearsal>();
-            foreach (var daemon in (await FindAsync(cluster, parsed.GetValue(names), cancellationToken)).Where(d => d.State == DaemonState.Running))
+            foreach (var daemon in (await FindAsync(cluster, parsed.GetValue(names), cancellationToken))
+                .Where(d => d.State == DaemonState.Running))
             {
                 rehearsals.Add(await cluster.RehearseDaemonAsync(daemon, cancellationToken));
             }
@@ -96,7 +107,8 @@ internal static class DaemonsCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            foreach (var daemon in (await FindAsync(cluster, [parsed.GetRequiredValue(name)], cancellationToken)).Where(d => d.State == DaemonState.Running))
+            foreach (var daemon in (await FindAsync(cluster, [parsed.GetRequiredValue(name)], cancellationToken))
+                .Where(d => d.State == DaemonState.Running))
             {
                 await cluster.StopDaemonAsync(
                     daemon, parsed.GetValue(drain), parsed.GetValue(timeout) ?? TimeSpan.FromMinutes(2), cancellationToken);
@@ -111,7 +123,8 @@ internal static class DaemonsCommand
     {
         var pid = new Argument<int>("pid") { Description = "The daemon's process id; $MAINPID in a unit." };
         var timeout = UpToADay("--timeout", "How long to wait for the new process; 80s when not given.");
-        var command = new Command("reload", "Replaces one daemon of this machine, and fails unless the new process takes over.") { pid, timeout };
+        var command = new Command(
+            "reload", "Replaces one daemon of this machine, and fails unless the new process takes over.") { pid, timeout };
         command.SetAction((parsed, cancellationToken) => DaemonCommand.RunInUnitAsync("daemons reload", async () =>
         {
             var reload = new DaemonReload(new DaemonDirectory(ConfigurationOptions.Load(parsed).Config), TimeProvider.System);
@@ -134,7 +147,8 @@ internal static class DaemonsCommand
         return option;
     }
 
-    private static async Task<IReadOnlyList<ClusterDaemon>> FindAsync(ClusterConnection cluster, string[]? names, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyList<ClusterDaemon>> FindAsync(
+        ClusterConnection cluster, string[]? names, CancellationToken cancellationToken)
     {
         var (daemons, silent) = await cluster.GetDaemonsAsync(cancellationToken);
         foreach (var error in silent)
@@ -147,8 +161,11 @@ internal static class DaemonsCommand
             return daemons;
         }
 
-        return names.FirstOrDefault(name => !daemons.Any(d => string.Equals(d.Name, name, StringComparison.OrdinalIgnoreCase))) is { } unknown
-            ? throw new PgClusterException(Reason.InvalidArgument, $"no daemon is named {unknown}; there are {string.Join(", ", daemons.Select(d => d.Name).Distinct())}") { Target = unknown }
+        return names.FirstOrDefault(name => !daemons.Any(d => string.Equals(d.Name, name, StringComparison.OrdinalIgnoreCase)))
+            is { } unknown
+            ? throw new PgClusterException(
+                Reason.InvalidArgument,
+                $"no daemon is named {unknown}; there are {string.Join(", ", daemons.Select(d => d.Name).Distinct())}") { Target = unknown }
             : [.. daemons.Where(d => names.Contains(d.Name, StringComparer.OrdinalIgnoreCase))];
     }
 }

@@ -8,7 +8,8 @@ internal static class ElectionCommand
 {
     public static Command Create()
     {
-        var command = new Command("election", "Shows who would lead next if the leader were lost now, and why nobody else. Changes nothing.");
+        var command = new Command(
+            "election", "Shows who would lead next if the leader were lost now, and why nobody else. Changes nothing.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -22,7 +23,8 @@ internal static class ElectionCommand
                 Console.Out.WriteLine(outlook.Evidence);
                 Output.Table(
                     ["Node", "Rank", "Because"],
-                    outlook.Candidates.Select(c => (string[])[c.Node, c.Eligible ? c.Rank.ToString(CultureInfo.InvariantCulture) : "", string.Join("; ", c.Reasons)]));
+                    outlook.Candidates.Select(c =>
+                        (string[])[c.Node, c.Eligible ? c.Rank.ToString(CultureInfo.InvariantCulture) : "", string.Join("; ", c.Reasons)]));
             }
 
             return ExitCodes.Done;

@@ -24,8 +24,10 @@ internal static class ExitCodes
     public static int Of(Reason reason) => reason switch
     {
         Reason.InvalidConfiguration or Reason.InvalidArgument => Usage,
-        Reason.LockHeld or Reason.BlockedBySessions or Reason.NoPrimary or Reason.SplitBrain or Reason.NoEligibleCandidate or Reason.TargetNotEligible
-            or Reason.PreflightFailed or Reason.PlanStale or Reason.ForceRequired or Reason.DataLossNotAllowed or Reason.OldPrimaryStillRunning
+        Reason.LockHeld or Reason.BlockedBySessions or Reason.NoPrimary or Reason.SplitBrain or Reason.NoEligibleCandidate
+            or Reason.TargetNotEligible
+            or Reason.PreflightFailed or Reason.PlanStale or Reason.ForceRequired or Reason.DataLossNotAllowed
+            or Reason.OldPrimaryStillRunning
             or Reason.SwitchoverNotReady or Reason.StaleDatabase or Reason.SchemaChanged or Reason.NoSuitableNode
             or Reason.NodeNeeded or Reason.NotInitialized or Reason.ForeignServer or Reason.ForeignAgent => Refused,
         Reason.NeedsOperator => NeedsOperator,

@@ -8,7 +8,8 @@ internal static class HealthCommand
 {
     public static Command Create()
     {
-        var command = new Command("health", "Shows each node's health as seen from here, as the observers agree, and as an administrator decided.");
+        var command = new Command(
+            "health", "Shows each node's health as seen from here, as the observers agree, and as an administrator decided.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -24,7 +25,8 @@ internal static class HealthCommand
                     nodes.Select(n => (string[])
                     [
                         n.Name, n.Local.ToString(), n.Consensus.ToString(),
-                        string.Create(CultureInfo.InvariantCulture, $"{n.HealthyVotes} of {n.Voters}, {n.Needed} needed"), n.Administrative, n.Evidence,
+                        string.Create(CultureInfo.InvariantCulture, $"{n.HealthyVotes} of {n.Voters}, {n.Needed} needed"), n.Administrative,
+                        n.Evidence,
                     ]));
             }
 

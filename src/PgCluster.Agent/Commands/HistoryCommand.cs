@@ -23,8 +23,10 @@ internal static class HistoryCommand
                     ["StartedAt", "Kind", "Outcome", "From", "To", "Seconds", "Actor", "Detail"],
                     reports.Select(r => (string[])
                     [
-                        r.StartedAt.ToString("u", CultureInfo.InvariantCulture), r.Kind, r.Outcome.ToString(), r.OldPrimary ?? "", r.NewPrimary ?? "",
-                        r.DurationSeconds.ToString("0.000", CultureInfo.InvariantCulture), r.Certificate is { } name ? $"{r.Actor} as {name}" : r.Actor, r.Error ?? r.Why,
+                        r.StartedAt.ToString("u", CultureInfo.InvariantCulture), r.Kind, r.Outcome.ToString(), r.OldPrimary ?? "",
+                        r.NewPrimary ?? "",
+                        r.DurationSeconds.ToString("0.000", CultureInfo.InvariantCulture),
+                        r.Certificate is { } name ? $"{r.Actor} as {name}" : r.Actor, r.Error ?? r.Why,
                     ]));
             }
 

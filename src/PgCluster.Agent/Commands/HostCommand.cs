@@ -24,7 +24,8 @@ internal static class HostCommand
         {
             if (parsed.GetValue(ConfigurationOptions.ConfigFile) is { } file && Path.GetFullPath(file) != UnitsConfigFile)
             {
-                throw new PgClusterException(Reason.InvalidArgument, $"the units read {UnitsConfigFile}; copy {file} there and omit --config-file");
+                throw new PgClusterException(
+                    Reason.InvalidArgument, $"the units read {UnitsConfigFile}; copy {file} there and omit --config-file");
             }
 
             var config = ConfigurationOptions.Load(parsed, UnitsConfigFile).Config;

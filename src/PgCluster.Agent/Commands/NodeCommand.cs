@@ -14,11 +14,23 @@ internal static class NodeCommand
     private static Command CreateAdd()
     {
         var name = new Argument<string>("name") { Description = "The node's name." };
-        var host = new Option<string>("--host") { Description = "Host of its PostgreSQL, as the other nodes and the poolers reach it.", Required = true };
+        var host = new Option<string>("--host")
+        {
+            Description = "Host of its PostgreSQL, as the other nodes and the poolers reach it.",
+            Required = true
+        };
         var port = new Option<int>("--port") { Description = "Port of its PostgreSQL.", DefaultValueFactory = _ => 5432 };
-        var data = new Option<string>("--data-directory") { Description = "PostgreSQL's data directory there: missing or empty, or of this very cluster.", Required = true };
-        var agent = new Option<string?>("--agent") { Description = "Where its agent serves the agent API, host:port; else port 8432 of its host." };
-        var http = new Option<string?>("--http") { Description = "Where its agent serves health and metrics, host:port; else port 8433 of its host." };
+        var data = new Option<string>("--data-directory")
+        {
+            Description = "PostgreSQL's data directory there: missing or empty, or of this very cluster.",
+            Required = true
+        };
+        var agent =
+            new Option<string?>("--agent") { Description = "Where its agent serves the agent API, host:port; else port 8432 of its host." };
+        var http = new Option<string?>("--http")
+        {
+            Description = "Where its agent serves health and metrics, host:port; else port 8433 of its host."
+        };
         var log = new Option<string>("--log-file") { Description = "File that takes the server's output.", DefaultValueFactory = _ => "" };
         var domain = new Option<string>("--failure-domain") { Description = "Rack, zone or site.", DefaultValueFactory = _ => "" };
         var weight = new Option<int>("--weight") { Description = "Preference among equals." };
@@ -27,7 +39,8 @@ internal static class NodeCommand
         var timeout = DurationOption.Create("--timeout", "How long it may take until it streams; 1h when not given.");
         var command = new Command("add", "Makes a host a standby of the cluster; its agent makes the copy by itself.")
         {
-            name, host, port, data, agent, http, log, domain, weight, noFailover, noWait, timeout, OperationCommand.Why, OperationCommand.DryRun,
+            name, host, port, data, agent, http, log, domain, weight, noFailover, noWait, timeout, OperationCommand.Why,
+            OperationCommand.DryRun,
             OperationCommand.Yes,
         };
         command.SetAction(async (parsed, cancellationToken) =>
@@ -60,7 +73,10 @@ internal static class NodeCommand
     {
         var name = new Argument<string>("name") { Description = "The node's name." };
         var stop = new Option<bool>("--stop-server") { Description = "Let its agent stop its server; else it goes on as it is." };
-        var command = new Command("remove", "Takes a standby out of the cluster.") { name, stop, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
+        var command = new Command("remove", "Takes a standby out of the cluster.")
+        {
+            name, stop, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

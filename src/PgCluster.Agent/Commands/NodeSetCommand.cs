@@ -11,7 +11,10 @@ internal static class NodeSetCommand
         var domain = new Option<string?>("--failure-domain") { Description = "Rack, zone or site; \"\" for none." };
         var weight = new Option<int?>("--weight") { Description = "Preference among equals; higher is taken first." };
         var noFailover = new Option<bool?>("--no-failover") { Description = "true: the node must never be promoted; false: it may." };
-        var command = new Command("set", "Changes failure domain, weight or no_failover of a node, for the whole cluster.") { name, domain, weight, noFailover, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
+        var command = new Command("set", "Changes failure domain, weight or no_failover of a node, for the whole cluster.")
+        {
+            name, domain, weight, noFailover, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

@@ -10,11 +10,17 @@ internal static class NodeSuspensionCommand
     {
         var node = new Argument<string>("node") { Description = "The node to take out of service." };
         var why = new Option<string>("--why") { Description = "Why; others are told.", Required = true };
-        var length = DurationOption.Create("--for", "For how long, for example 30m; it ends by itself then. Without it only resume ends it.");
-        var drain = new Option<bool>("--drain") { Description = "Move the primary away from it, and wait until no client session is left on it." };
+        var length = DurationOption.Create(
+            "--for", "For how long, for example 30m; it ends by itself then. Without it only resume ends it.");
+        var drain =
+            new Option<bool>("--drain") { Description = "Move the primary away from it, and wait until no client session is left on it." };
         var drainTimeout = DurationOption.Create("--drain-timeout", "How long to wait for the sessions; 1m when not given.");
-        var force = new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var command = new Command("suspend", "Takes a node out of service: never promoted, not read from, no commit waits for it.") { node, why, length, drain, drainTimeout, force, OperationCommand.DryRun, OperationCommand.Yes };
+        var force =
+            new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
+        var command = new Command("suspend", "Takes a node out of service: never promoted, not read from, no commit waits for it.")
+        {
+            node, why, length, drain, drainTimeout, force, OperationCommand.DryRun, OperationCommand.Yes
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -31,7 +37,8 @@ internal static class NodeSuspensionCommand
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {
-                Summary = _ => $"{request.Node} {(operation.Details is { } suspension ? $"is {suspension}" : "was not taken out of service")}",
+                Summary = _ =>
+                    $"{request.Node} {(operation.Details is { } suspension ? $"is {suspension}" : "was not taken out of service")}",
                 ShowJson = (report, _) =>
                 {
                     if (operation.Details is { } suspension)
@@ -53,8 +60,12 @@ internal static class NodeSuspensionCommand
         var node = new Argument<string>("node") { Description = "The node that hands over." };
         var why = new Option<string>("--why") { Description = "Why; others are told.", DefaultValueFactory = _ => "handover" };
         var timeout = DurationOption.Create("--timeout", "How long all of it may take; 1m when not given.");
-        var force = new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var command = new Command("handover", "Gives a node's role to the best other one, the primary's too, so that it can be stopped.") { node, why, timeout, force, OperationCommand.DryRun, OperationCommand.Yes };
+        var force =
+            new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
+        var command = new Command("handover", "Gives a node's role to the best other one, the primary's too, so that it can be stopped.")
+        {
+            node, why, timeout, force, OperationCommand.DryRun, OperationCommand.Yes
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -70,7 +81,8 @@ internal static class NodeSuspensionCommand
             return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
                 MayBeEmpty = true,
-                Summary = report => $"{request.Node} {(report.Outcome == OperationOutcome.Succeeded ? "has handed over" : "has not handed over")}",
+                Summary = report =>
+                    $"{request.Node} {(report.Outcome == OperationOutcome.Succeeded ? "has handed over" : "has not handed over")}",
             }.RunAsync(cancellationToken);
         });
         return command;

@@ -8,14 +8,18 @@ internal static class NodeWaitCommand
     public static Command Create()
     {
         var names = new Argument<string[]>("name") { Description = "The nodes; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
-        var condition = new Option<NodeCondition>("--for") { Description = "Ready: in its role, in service and healthy; InRole: its agent answers and its PostgreSQL runs in its role." };
+        var condition = new Option<NodeCondition>("--for")
+        {
+            Description = "Ready: in its role, in service and healthy; InRole: its agent answers and its PostgreSQL runs in its role."
+        };
         var timeout = DurationOption.Create("--timeout", "How long to wait; 5m when not given.");
         var command = new Command("wait", "Waits until nodes are ready.") { names, condition, timeout };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var nodes = await cluster.WaitForNodesAsync(
-                parsed.GetValue(names) is { Length: > 0 } named ? named : null, parsed.GetValue(condition), parsed.GetValue(timeout) ?? TimeSpan.FromMinutes(5), new Changes().Say, cancellationToken);
+                parsed.GetValue(names) is { Length: > 0 } named ? named : null, parsed.GetValue(condition),
+                parsed.GetValue(timeout) ?? TimeSpan.FromMinutes(5), new Changes().Say, cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(nodes, OutputJson.Indented.Nodes);

@@ -8,7 +8,10 @@ internal static class NodesCommand
 {
     public static Command Create()
     {
-        var command = new Command("nodes", "Shows every node with role, state and lag.") { NodeSuspensionCommand.Create(), NodeSuspensionCommand.CreateHandover(), NodeSuspensionCommand.CreateResume() };
+        var command = new Command("nodes", "Shows every node with role, state and lag.")
+        {
+            NodeSuspensionCommand.Create(), NodeSuspensionCommand.CreateHandover(), NodeSuspensionCommand.CreateResume()
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -36,7 +39,8 @@ internal static class NodesCommand
         nodes.Select(n => (string[])
         [
             n.Name, n.Role.ToString(), n.SyncState.ToString(),
-            n.State + (n.Suspended is null ? "" : ", suspended") + (n.PendingRestart ? ", restart pending" : "") + (n.Job is null ? "" : $", {n.Job}"),
+            n.State + (n.Suspended is null ? "" : ", suspended") + (n.PendingRestart ? ", restart pending" : "")
+                + (n.Job is null ? "" : $", {n.Job}"),
             n.Timeline.ToString(CultureInfo.InvariantCulture),
             n.LagBytes?.ToString(CultureInfo.InvariantCulture) ?? "", string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}"),
         ]));

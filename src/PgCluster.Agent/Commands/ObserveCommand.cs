@@ -9,7 +9,11 @@ internal static class ObserveCommand
 {
     public static Command Create()
     {
-        var name = new Option<string>("--name") { Description = "Name of this observer: unlike every node and every other observer.", Required = true };
+        var name = new Option<string>("--name")
+        {
+            Description = "Name of this observer: unlike every node and every other observer.",
+            Required = true
+        };
         var http = new Option<string?>("--http") { Description = "host:port to answer /health and /metrics on; nowhere when not given." };
         return DaemonCommand.Create(
             new Command("observe", "Votes on the nodes' health from a host without a PostgreSQL.") { name, http },
@@ -17,7 +21,8 @@ internal static class ObserveCommand
                 loaded,
                 parsed.GetRequiredValue(name),
                 parsed.GetValue(http) is { } address
-                    ? HostPort.TryParse(address) ?? throw new PgClusterException(Reason.InvalidArgument, $"--http '{address}' is not host:port")
+                    ? HostPort.TryParse(address)
+                        ?? throw new PgClusterException(Reason.InvalidArgument, $"--http '{address}' is not host:port")
                     : null,
                 rehearses,
                 cancellationToken));

@@ -22,7 +22,8 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
     /// <summary>Writers that run meanwhile, and measure the gap that they see; null for none.</summary>
     public Func<WriteGapOptions>? Writers { get; init; }
 
-    public Action<OperationReport, WriteGapReport?> ShowJson { get; init; } = (report, _) => Output.Json(report, OutputJson.Indented.OperationReport);
+    public Action<OperationReport, WriteGapReport?> ShowJson { get; init; } = (report, _) =>
+        Output.Json(report, OutputJson.Indented.OperationReport);
 
     /// <summary>How it ended, in a sentence.</summary>
     public Func<OperationReport, string> Summary { get; init; } = report => $"{report.Outcome} in {report.DurationSeconds:0.000} s.";
@@ -69,7 +70,8 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
         {
             Console.Out.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{gap.Writers} writers, {gap.Commits} commits: write gap {gap.WriteGapMs:0} ms, {gap.ClientErrors} client errors, {gap.Reconnects} reconnects, {gap.LostCommits} lost, {gap.DoubledCommits} doubled."));
+                $"{gap.Writers} writers, {gap.Commits} commits: write gap {gap.WriteGapMs:0} ms, {gap.ClientErrors} client errors, "
+                    + $"{gap.Reconnects} reconnects, {gap.LostCommits} lost, {gap.DoubledCommits} doubled."));
         }
     }
 }

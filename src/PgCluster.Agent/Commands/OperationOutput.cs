@@ -26,7 +26,8 @@ internal static class OperationOutput
             return;
         }
 
-        Output.Table(["Check", "Status", "Detail"], plan.Checks.Select(c => (string[])[c.Name, c.Status.ToString(), c.Remedy.Length > 0 ? $"{c.Evidence} -- {c.Remedy}" : c.Evidence]));
+        Output.Table(["Check", "Status", "Detail"], plan.Checks.Select(
+            c => (string[])[c.Name, c.Status.ToString(), c.Remedy.Length > 0 ? $"{c.Evidence} -- {c.Remedy}" : c.Evidence]));
         Console.Out.WriteLine();
         if (plan.Candidates.Count > 0)
         {
@@ -37,7 +38,8 @@ internal static class OperationOutput
 
         Output.Table(["#", "Step", "Node", "Budget", "Detail"], plan.Steps.Select(s => (string[])
         [
-            s.Number.ToString(CultureInfo.InvariantCulture), s.Name, s.Node, string.Create(CultureInfo.InvariantCulture, $"{s.BudgetSeconds:0.#} s"),
+            s.Number.ToString(CultureInfo.InvariantCulture), s.Name, s.Node,
+            string.Create(CultureInfo.InvariantCulture, $"{s.BudgetSeconds:0.#} s"),
             s.Description + (s.Undo.Length > 0 ? $" (undo: {s.Undo})" : "") + (s.PointOfNoReturn ? " -- point of no return" : ""),
         ]));
     }
@@ -46,7 +48,8 @@ internal static class OperationOutput
     {
         Output.Table(["Step", "Phase", "At", "Took", "Node", "Detail"], report.Steps.Select(s => (string[])
         [
-            s.Name, s.Phase.ToString(), Milliseconds(s.StartedSeconds), Milliseconds(s.ElapsedSeconds), s.Node, (s.Succeeded ? "" : "FAILED: ") + s.Detail,
+            s.Name, s.Phase.ToString(), Milliseconds(s.StartedSeconds), Milliseconds(s.ElapsedSeconds), s.Node,
+            (s.Succeeded ? "" : "FAILED: ") + s.Detail,
         ]));
         Console.Out.WriteLine();
         if (!Console.IsOutputRedirected && new OperationTimeline(report).ToBars(Console.WindowWidth) is { Length: > 0 } bars)
@@ -95,7 +98,9 @@ internal sealed class StepPrinter(bool json) : IOperationObserver, IProgress<Swi
     }
 
     public void StepStarting(PlanStep step, StepPhase phase) =>
-        Console.Error.WriteLine(json ? $"step {step.Name} {phase}" : $"{(phase == StepPhase.Run ? "" : $"{phase} ".ToLowerInvariant())}{step.Name}: {step.Description}");
+        Console.Error.WriteLine(json
+            ? $"step {step.Name} {phase}"
+            : $"{(phase == StepPhase.Run ? "" : $"{phase} ".ToLowerInvariant())}{step.Name}: {step.Description}");
 
     public void StepFinished(StepReport step)
     {

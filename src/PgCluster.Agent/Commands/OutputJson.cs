@@ -5,7 +5,9 @@ using PgCluster.Engine.Rules;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>The JSON that commands print, for each type that one prints. Programs read it: names and order of its properties stay.</summary>
+/// <summary>
+/// The JSON that commands print, for each type that one prints. Programs read it: names and order of its properties stay.
+/// </summary>
 [JsonSourceGenerationOptions(GenerationMode = JsonSourceGenerationMode.Metadata, UseStringEnumConverter = true)]
 [JsonSerializable(typeof(IReadOnlyList<ClusterNode>), TypeInfoPropertyName = "Nodes")]
 [JsonSerializable(typeof(IReadOnlyList<NodeHealth>), TypeInfoPropertyName = "Health")]
@@ -54,4 +56,5 @@ internal sealed partial class OutputJson : JsonSerializerContext
 /// <summary>What a failover and a switchover print.</summary>
 /// <param name="Report">How it went.</param>
 /// <param name="WriteGap">What writers saw of it; left out when none was measured.</param>
-internal sealed record MoveOutput(OperationReport Report, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] WriteGapReport? WriteGap);
+internal sealed record MoveOutput(
+    OperationReport Report, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] WriteGapReport? WriteGap);

@@ -23,7 +23,8 @@ internal static class PasswordArguments
 
         if (OperatingSystem.IsLinux())
         {
-            var address = nint.Parse(File.ReadAllText("/proc/self/stat").Split(") ")[^1].Split(' ')[StartField], CultureInfo.InvariantCulture);
+            var address = nint.Parse(
+                File.ReadAllText("/proc/self/stat").Split(") ")[^1].Split(' ')[StartField], CultureInfo.InvariantCulture);
 
             // Latin-1 keeps one character for each byte.
             var arguments = Encoding.Latin1.GetString(File.ReadAllBytes("/proc/self/cmdline")).Split('\0');
@@ -37,12 +38,14 @@ internal static class PasswordArguments
         }
 
         Console.Error.WriteLine(
-            "warning: while this starts, everybody on this machine can read a password among the arguments -- leave it out, and name a password file by PGPASSFILE, or write ~/.pgpass");
+            "warning: while this starts, everybody on this machine can read a password among the arguments -- leave it out, "
+                + "and name a password file by PGPASSFILE, or write ~/.pgpass");
     }
 
     /// <summary>Whether a URI has a password, as user:password@host or as a parameter.</summary>
     internal static bool HasPassword(string uri) =>
         uri.Contains("password=", StringComparison.Ordinal)
-        || (uri.IndexOf("://", StringComparison.Ordinal) is >= 0 and var scheme && uri[(scheme + 3)..].Split('/', '?')[0] is var authority && authority.LastIndexOf('@') is > 0 and var at
+        || (uri.IndexOf("://", StringComparison.Ordinal) is >= 0 and var scheme && uri[(scheme + 3)..].Split('/', '?')[0] is var authority
+            && authority.LastIndexOf('@') is > 0 and var at
             && authority[..at].Contains(':', StringComparison.Ordinal));
 }

@@ -9,17 +9,29 @@ internal static class PlaygroundCommand
 {
     public static Command Create()
     {
-        var name = new Option<string>("--name") { Description = "The playground's name.", DefaultValueFactory = _ => new PlaygroundOptions().Name };
+        var name = new Option<string>("--name")
+        {
+            Description = "The playground's name.",
+            DefaultValueFactory = _ => new PlaygroundOptions().Name
+        };
         var manager = new Option<ClusterManager>("--manager")
         {
-            Description = "What holds the cluster together: native, or pacemaker, which has hosts of its own, made of namespaces (as root).",
+            Description =
+                "What holds the cluster together: native, or pacemaker, which has hosts of its own, made of namespaces (as root).",
             DefaultValueFactory = _ => ClusterManager.Native,
         };
-        var nodes = new Option<int>("--nodes") { Description = "PostgreSQL servers.", DefaultValueFactory = _ => new PlaygroundOptions().Nodes };
-        var members = new Option<int?>("--etcd-members") { Description = "Members of etcd: 1, 3 or 5; 1 when not given, with pacemaker 3." };
-        var settings = new Option<string[]>("--set") { Description = "An option of its configuration, for example leader.ttl=3s; may be given several times." };
-        var tls = new Option<bool>("--tls") { Description = "Let etcd and the agents ask for a certificate: for a machine with other users." };
-        var up = new Command("up", "Makes a whole cluster on this machine; it outlives this command.") { name, manager, nodes, members, tls, settings };
+        var nodes =
+            new Option<int>("--nodes") { Description = "PostgreSQL servers.", DefaultValueFactory = _ => new PlaygroundOptions().Nodes };
+        var members =
+            new Option<int?>("--etcd-members") { Description = "Members of etcd: 1, 3 or 5; 1 when not given, with pacemaker 3." };
+        var settings = new Option<string[]>("--set")
+        {
+            Description = "An option of its configuration, for example leader.ttl=3s; may be given several times."
+        };
+        var tls =
+            new Option<bool>("--tls") { Description = "Let etcd and the agents ask for a certificate: for a machine with other users." };
+        var up = new Command(
+            "up", "Makes a whole cluster on this machine; it outlives this command.") { name, manager, nodes, members, tls, settings };
         up.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
             var options = new PlaygroundOptions
@@ -32,7 +44,9 @@ internal static class PlaygroundCommand
                 Settings = ReadSettings(parsed.GetValue(settings) ?? []),
                 AgentExecutable = OwnProgram.Path,
             };
-            Show([await new PlaygroundManager().CreateAsync(options, Progress, cancellationToken)], parsed.GetValue(ConfigurationOptions.Json), single: true);
+            Show(
+                [await new PlaygroundManager().CreateAsync(options, Progress, cancellationToken)],
+                parsed.GetValue(ConfigurationOptions.Json), single: true);
             return ExitCodes.Done;
         }));
 

@@ -22,7 +22,8 @@ internal static class PoolersCommand
             }
             else
             {
-                Console.Out.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{lease.Pooler} is paused until {lease.ExpiresAt:O} (lease {lease.Id})"));
+                Console.Out.WriteLine(
+                    string.Create(CultureInfo.InvariantCulture, $"{lease.Pooler} is paused until {lease.ExpiresAt:O} (lease {lease.Id})"));
             }
 
             return ExitCodes.Done;
@@ -32,12 +33,15 @@ internal static class PoolersCommand
         resume.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            await cluster.ResumePoolerAsync(await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken), null, cancellationToken);
+            await cluster.ResumePoolerAsync(
+                await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken), null, cancellationToken);
             return ExitCodes.Done;
         });
 
-        var force = new Option<bool>("--force") { Description = "Also where clients cannot be handed over, those under TLS, and are dropped." };
-        var restart = new Command("restart", "Restarts a pooler under its clients: a new process takes their connections over.") { name, force };
+        var force =
+            new Option<bool>("--force") { Description = "Also where clients cannot be handed over, those under TLS, and are dropped." };
+        var restart = new Command(
+            "restart", "Restarts a pooler under its clients: a new process takes their connections over.") { name, force };
         restart.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -51,7 +55,9 @@ internal static class PoolersCommand
             {
                 Console.Out.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{done.Pooler}: process {done.OldPid} ({done.OldVersion}) is process {done.NewPid} ({done.NewVersion}) now, with {done.ClientsKept} of {done.Clients} clients and {done.ServersKept} of {done.Servers} servers, after {done.ElapsedMs:0} ms"));
+                    $"{done.Pooler}: process {done.OldPid} ({done.OldVersion}) is process {done.NewPid} ({done.NewVersion}) now, "
+                        + $"with {done.ClientsKept} of {done.Clients} clients and {done.ServersKept} of {done.Servers} servers, "
+                        + $"after {done.ElapsedMs:0} ms"));
                 foreach (var change in done.Changes)
                 {
                     Console.Out.WriteLine(change);
@@ -61,7 +67,10 @@ internal static class PoolersCommand
             return ExitCodes.Done;
         });
 
-        var command = new Command("poolers", "Shows every pooler with its state and where it leads.") { pause, resume, restart, ConnectionStringCommand.Create() };
+        var command = new Command("poolers", "Shows every pooler with its state and where it leads.")
+        {
+            pause, resume, restart, ConnectionStringCommand.Create()
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -90,6 +99,7 @@ internal static class PoolersCommand
     {
         var poolers = await cluster.GetPoolersAsync(cancellationToken);
         return poolers.FirstOrDefault(p => string.Equals(p.Name, name, StringComparison.OrdinalIgnoreCase)) ?? throw new PgClusterException(
-            Reason.PoolerNotFound, $"no pooler is named {name}; there are {string.Join(", ", poolers.Select(p => p.Name))}") { Target = name };
+            Reason.PoolerNotFound,
+            $"no pooler is named {name}; there are {string.Join(", ", poolers.Select(p => p.Name))}") { Target = name };
     }
 }

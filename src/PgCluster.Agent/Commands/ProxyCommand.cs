@@ -11,6 +11,7 @@ internal static class ProxyCommand
         var pooler = new Option<string>("--pooler") { Description = "Name of the PgBouncer beside this process.", Required = true };
         return DaemonCommand.Create(
             new Command("proxy", "Keeps one PgBouncer pointed to the primary.") { pooler },
-            (parsed, loaded, rehearses, cancellationToken) => ProxyHost.RunAsync(loaded, parsed.GetRequiredValue(pooler), rehearses, cancellationToken));
+            (parsed, loaded, rehearses, cancellationToken) =>
+                ProxyHost.RunAsync(loaded, parsed.GetRequiredValue(pooler), rehearses, cancellationToken));
     }
 }

@@ -23,12 +23,14 @@ internal static class QuorumCommand
                     ["Observer", "Votes", "Present", "AgeSeconds", "SeesHealthy", "Detail"],
                     quorum.Observers.Select(o => (string[])
                     [
-                        o.Name, o.Votes ? "yes" : "no", o.Present ? "yes" : "no", o.AgeSeconds?.ToString("0.0", CultureInfo.InvariantCulture) ?? "",
+                        o.Name, o.Votes ? "yes" : "no", o.Present ? "yes" : "no",
+                        o.AgeSeconds?.ToString("0.0", CultureInfo.InvariantCulture) ?? "",
                         string.Join(' ', o.SeesHealthy), o.Evidence,
                     ]));
                 Console.Out.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{(quorum.HasQuorum ? "quorum" : "no quorum")}: {quorum.Present.Count} of {quorum.Voters.Count} voters speak, {quorum.Needed} are needed"));
+                    $"{(quorum.HasQuorum ? "quorum" : "no quorum")}: {quorum.Present.Count} of {quorum.Voters.Count} voters speak, "
+                        + $"{quorum.Needed} are needed"));
             }
 
             return quorum.HasQuorum ? ExitCodes.Done : ExitCodes.Failed;

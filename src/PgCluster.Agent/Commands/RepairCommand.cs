@@ -11,7 +11,10 @@ internal static class RepairCommand
         var node = new Argument<string>("node") { Description = "The node to bring back." };
         var method = new Option<RepairMethod>("--method") { Description = "How; by default the least that helps." };
         var keep = new Option<bool>("--keep-copy") { Description = "Keep what is discarded beside the data directory." };
-        var command = new Command("repair", "Brings a node back as a standby of the leader.") { node, method, keep, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
+        var command = new Command("repair", "Brings a node back as a standby of the leader.")
+        {
+            node, method, keep, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -50,7 +53,8 @@ internal static class RepairCommand
         {
             Console.Out.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"fork {plan.ForkLsn ?? "none"}, timeline {plan.Timeline} and {plan.UpstreamTimeline} of {plan.Upstream}, a copy is {plan.CopyBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes"));
+                $"fork {plan.ForkLsn ?? "none"}, timeline {plan.Timeline} and {plan.UpstreamTimeline} of {plan.Upstream}, "
+                    + $"a copy is {plan.CopyBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes"));
         }
     }
 
@@ -58,6 +62,7 @@ internal static class RepairCommand
     {
         var bytes = plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of";
         var range = plan.DiscardedFrom is null ? "" : $" ({plan.DiscardedFrom} to {plan.DiscardedTo})";
-        return $"{plan.Method} {plan.Name} behind {plan.Upstream}, because {plan.Why}; {bytes} bytes of its WAL are {(plan.KeepCopy ? "put aside" : "discarded")}{range}";
+        return $"{plan.Method} {plan.Name} behind {plan.Upstream}, because {plan.Why}; "
+            + $"{bytes} bytes of its WAL are {(plan.KeepCopy ? "put aside" : "discarded")}{range}";
     }
 }

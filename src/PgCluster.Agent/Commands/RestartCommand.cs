@@ -9,7 +9,10 @@ internal static class RestartCommand
     {
         var nodes = new Argument<string[]>("node") { Description = "The nodes; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
         var pending = new Option<bool>("--pending") { Description = "Only those with settings that wait for a restart." };
-        var command = new Command("restart", "Restarts PostgreSQL on nodes, one after the other, the primary last and in place.") { nodes, pending, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
+        var command = new Command("restart", "Restarts PostgreSQL on nodes, one after the other, the primary last and in place.")
+        {
+            nodes, pending, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -24,7 +27,8 @@ internal static class RestartCommand
             {
                 MayBeEmpty = true,
                 Summary = report =>
-                    $"{report.Outcome}: restarted {report.DoneOn(StepNames.Restart)}; {report.DurationSeconds:0.000} s in all, clients were paused for {report.PausedSeconds ?? 0:0.000} s.",
+                    $"{report.Outcome}: restarted {report.DoneOn(StepNames.Restart)}; {report.DurationSeconds:0.000} s in all, "
+                        + $"clients were paused for {report.PausedSeconds ?? 0:0.000} s.",
             }.RunAsync(cancellationToken);
         });
         return command;

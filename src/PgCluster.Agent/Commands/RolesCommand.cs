@@ -9,20 +9,47 @@ internal static class RolesCommand
 {
     public static Command Create()
     {
-        var file = new Argument<string>("file") { Description = "JSON with the members, or with the nodes as 'pgcluster nodes --json' prints them; - for standard input." };
-        var voters = new Option<int>("--voters") { Description = "How many voters there are to be: the primary and its synchronous standbys.", DefaultValueFactory = _ => new RoleRequest().Voters };
-        var standBys = new Option<int>("--standbys") { Description = "How many asynchronous standbys there are to be besides.", DefaultValueFactory = _ => new RoleRequest().StandBys };
-        var mode = new Option<RoleMode>("--mode") { Description = "A voter that is offline and that nobody can replace stays (Strict) or is dropped (Relaxed)." };
-        var handover = new Option<string?>("--handover") { Description = "Show how this node would hand over what it does, so that it can be stopped." };
-        var steps = new Option<int>("--max-steps") { Description = "Most changes of the plan.", DefaultValueFactory = _ => new RoleRequest().MaxSteps };
-        var plan = new Command("plan", "Shows which members should vote, stream and be spare, and why. Asks nobody and changes nothing.") { file, voters, standBys, mode, handover, steps };
+        var file = new Argument<string>("file")
+        {
+            Description = "JSON with the members, or with the nodes as 'pgcluster nodes --json' prints them; - for standard input."
+        };
+        var voters = new Option<int>("--voters")
+        {
+            Description = "How many voters there are to be: the primary and its synchronous standbys.",
+            DefaultValueFactory = _ => new RoleRequest().Voters
+        };
+        var standBys = new Option<int>("--standbys")
+        {
+            Description = "How many asynchronous standbys there are to be besides.",
+            DefaultValueFactory = _ => new RoleRequest().StandBys
+        };
+        var mode = new Option<RoleMode>("--mode")
+        {
+            Description = "A voter that is offline and that nobody can replace stays (Strict) or is dropped (Relaxed)."
+        };
+        var handover = new Option<string?>("--handover")
+        {
+            Description = "Show how this node would hand over what it does, so that it can be stopped."
+        };
+        var steps = new Option<int>("--max-steps")
+        {
+            Description = "Most changes of the plan.",
+            DefaultValueFactory = _ => new RoleRequest().MaxSteps
+        };
+        var plan = new Command("plan", "Shows which members should vote, stream and be spare, and why. Asks nobody and changes nothing.")
+        {
+            file, voters, standBys, mode, handover, steps
+        };
         plan.SetAction(async (parsed, cancellationToken) =>
         {
             var path = parsed.GetValue(file)!;
-            var members = path == "-" ? OfflineRolePlan.Read(await Console.In.ReadToEndAsync(cancellationToken)) : await OfflineRolePlan.ReadFileAsync(path, cancellationToken);
+            var members = path == "-"
+                ? OfflineRolePlan.Read(await Console.In.ReadToEndAsync(cancellationToken))
+                : await OfflineRolePlan.ReadFileAsync(path, cancellationToken);
             var request = new RoleRequest
             {
-                Voters = parsed.GetValue(voters), StandBys = parsed.GetValue(standBys), Mode = parsed.GetValue(mode), MaxSteps = parsed.GetValue(steps),
+                Voters = parsed.GetValue(voters), StandBys = parsed.GetValue(standBys), Mode = parsed.GetValue(mode),
+                MaxSteps = parsed.GetValue(steps),
             };
             Print(OfflineRolePlan.Plan(members, request, parsed.GetValue(handover)), parsed.GetValue(ConfigurationOptions.Json));
             return ExitCodes.Done;
@@ -32,14 +59,24 @@ internal static class RolesCommand
 
     private static Command Adjust()
     {
-        var steps = new Option<int>("--max-steps") { Description = "Most changes; 0 for as many as the leader makes by itself in one round." };
+        var steps =
+            new Option<int>("--max-steps") { Description = "Most changes; 0 for as many as the leader makes by itself in one round." };
         var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
         var dryRun = new Option<bool>("--dry-run") { Description = "Print the leader's plan; change nothing." };
-        var adjust = new Command("adjust", "Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval.") { steps, reason, dryRun };
+        var adjust = new Command("adjust", "Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval.")
+        {
+            steps, reason, dryRun
+        };
         adjust.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var request = new RoleAdjustmentRequest { MaxSteps = parsed.GetValue(steps), PlanOnly = parsed.GetValue(dryRun), Why = parsed.GetValue(reason)!, Actor = Caller.Name };
+            var request = new RoleAdjustmentRequest
+            {
+                MaxSteps = parsed.GetValue(steps),
+                PlanOnly = parsed.GetValue(dryRun),
+                Why = parsed.GetValue(reason)!,
+                Actor = Caller.Name
+            };
             Print(await cluster.AdjustRolesAsync(request, cancellationToken), parsed.GetValue(ConfigurationOptions.Json));
             return ExitCodes.Done;
         });
@@ -69,7 +106,9 @@ internal static class RolesCommand
                 ["Step", "Node", "Change", "Why", "Otherwise"],
                 plan.Changes.Select(c => (string[])
                 [
-                    c.Step.ToString(CultureInfo.InvariantCulture), c.Node, c.Kind == RoleChangeKind.MovePrimary ? "becomes the primary" : $"{c.From} -> {c.To}", c.Why, string.Join(' ', c.Otherwise),
+                    c.Step.ToString(CultureInfo.InvariantCulture), c.Node,
+                    c.Kind == RoleChangeKind.MovePrimary ? "becomes the primary" : $"{c.From} -> {c.To}", c.Why,
+                    string.Join(' ', c.Otherwise),
                 ]));
         }
 
@@ -78,7 +117,8 @@ internal static class RolesCommand
             ["Node", "Role", "Online", "Domain", "Weight", "Why"],
             plan.Members.Select(m => (string[])
             [
-                m.Node, m.IsPrimary ? "Primary" : m.After.ToString(), m.IsOnline ? "yes" : "no", m.FailureDomain, m.Weight.ToString(CultureInfo.InvariantCulture), m.Why,
+                m.Node, m.IsPrimary ? "Primary" : m.After.ToString(), m.IsOnline ? "yes" : "no", m.FailureDomain,
+                m.Weight.ToString(CultureInfo.InvariantCulture), m.Why,
             ]));
     }
 }

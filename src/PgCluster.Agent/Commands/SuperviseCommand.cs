@@ -14,7 +14,9 @@ internal static class SuperviseCommand
             (parsed, loaded, rehearses, cancellationToken) =>
             {
                 var name = parsed.GetRequiredValue(node);
-                return rehearses || loaded.Config.Notifications.Count == 0 ? SuperviseAsync() : NotifierHost.BesideAsync(loaded.Config, name, SuperviseAsync);
+                return rehearses || loaded.Config.Notifications.Count == 0
+                    ? SuperviseAsync()
+                    : NotifierHost.BesideAsync(loaded.Config, name, SuperviseAsync);
 
                 Task<int> SuperviseAsync() => SuperviseHost.RunAsync(loaded, name, rehearses, cancellationToken);
             });

@@ -12,11 +12,16 @@ internal static class SuspendCommand
         length.Required = true;
         var why = new Option<string>("--why") { Description = "Why; others are told.", Required = true };
         var force = new Option<bool>("--force") { Description = "Take the place of a suspension that somebody else has asked for." };
-        var command = new Command("suspend", "Keeps a lost primary from being replaced without a person, for a while.") { length, why, force };
+        var command = new Command(
+            "suspend", "Keeps a lost primary from being replaced without a person, for a while.") { length, why, force };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            Show(await cluster.SuspendAsync(parsed.GetRequiredValue(length)!.Value, parsed.GetRequiredValue(why), Caller.Name, parsed.GetValue(force), cancellationToken), parsed.GetValue(ConfigurationOptions.Json), "suspended");
+            Show(
+                await cluster.SuspendAsync(
+                    parsed.GetRequiredValue(length)!.Value, parsed.GetRequiredValue(why), Caller.Name, parsed.GetValue(force),
+                    cancellationToken),
+                parsed.GetValue(ConfigurationOptions.Json), "suspended");
             return ExitCodes.Done;
         });
         return command;
@@ -48,7 +53,8 @@ internal static class SuspendCommand
         else
         {
             Console.Out.WriteLine(string.Create(
-                CultureInfo.InvariantCulture, $"{suspension.Cluster} is {what} until {suspension.Until:u} by {suspension.Owner}: {suspension.Why}"));
+                CultureInfo.InvariantCulture,
+                $"{suspension.Cluster} is {what} until {suspension.Until:u} by {suspension.Owner}: {suspension.Why}"));
         }
     }
 }

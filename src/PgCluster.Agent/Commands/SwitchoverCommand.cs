@@ -7,17 +7,23 @@ namespace PgCluster.Agent.Commands;
 /// <summary><c>pgcluster switchover</c>: moves an application to another database.</summary>
 internal static class SwitchoverCommand
 {
-    private static readonly Option<string> _source = new("--source") { Description = "libpq URI of the database the application came from.", Required = true, Recursive = true };
-    private static readonly Option<string> _target = new("--target") { Description = "libpq URI of the database it goes to.", Required = true, Recursive = true };
-    private static readonly Option<TimeSpan?> _helloWindow = Limit("--hello-window", "How long nodes of the application may take to answer.");
+    private static readonly Option<string> _source =
+        new("--source") { Description = "libpq URI of the database the application came from.", Required = true, Recursive = true };
+    private static readonly Option<string> _target =
+        new("--target") { Description = "libpq URI of the database it goes to.", Required = true, Recursive = true };
+    private static readonly Option<TimeSpan?> _helloWindow = Limit(
+        "--hello-window", "How long nodes of the application may take to answer.");
     private static readonly Option<TimeSpan?> _lockTimeout = Limit("--lock-timeout", "How long to wait for writers when they are stopped.");
-    private static readonly Option<TimeSpan?> _leaderTimeout = Limit("--leader-timeout", "After this time without a word from a run its nodes call it off.");
+    private static readonly Option<TimeSpan?> _leaderTimeout = Limit(
+        "--leader-timeout", "After this time without a word from a run its nodes call it off.");
 
-    private static readonly Option<string[]> _schemas = new("--schema") { Description = "Only these schemas; else all.", DefaultValueFactory = _ => [] };
+    private static readonly Option<string[]> _schemas =
+        new("--schema") { Description = "Only these schemas; else all.", DefaultValueFactory = _ => [] };
     private static readonly Option<string[]> _excluded =
         new("--exclude-table") { Description = "Tables to leave out, as schema.table with * and ?.", DefaultValueFactory = _ => [] };
 
-    private static readonly Option<bool> _noOwner = new("--no-owner") { Description = "On the target, every object belongs to the role of --target." };
+    private static readonly Option<bool> _noOwner =
+        new("--no-owner") { Description = "On the target, every object belongs to the role of --target." };
 
     public static Command Create() => new("switchover", "Moves an application from one database to another, and back.")
     {
@@ -50,12 +56,21 @@ internal static class SwitchoverCommand
         var engine = new Option<SwitchoverEngine>("--engine") { Description = "How rows are carried." };
         var stop = new Option<SwitchoverStop>("--stop") { Description = "How clients are held back." };
         var copySchema = new Option<bool>("--copy-schema") { Description = "Bring the schema over with pg_dump." };
-        var copyRoles = new Option<bool>("--copy-roles") { Description = "Make the roles that the target's server lacks, with their passwords." };
+        var copyRoles =
+            new Option<bool>("--copy-roles") { Description = "Make the roles that the target's server lacks, with their passwords." };
         var truncate = new Option<bool>("--truncate-target") { Description = "Empty tables of the target that hold rows." };
-        var verify = new Option<SwitchoverVerify>("--verify") { Description = "What is compared before the flip.", DefaultValueFactory = _ => SwitchoverVerify.Sample };
+        var verify = new Option<SwitchoverVerify>("--verify")
+        {
+            Description = "What is compared before the flip.",
+            DefaultValueFactory = _ => SwitchoverVerify.Sample
+        };
         var jobs = new Option<int>("--jobs") { Description = "Tables copied at the same time.", DefaultValueFactory = _ => 2 };
         var noWayBack = new Option<bool>("--no-way-back") { Description = "Do not replicate from the new database to the old one." };
-        var accept = new Option<SwitchoverRisk[]>("--accept") { Description = "Checks whose failure does not refuse the move.", DefaultValueFactory = _ => [] };
+        var accept = new Option<SwitchoverRisk[]>("--accept")
+        {
+            Description = "Checks whose failure does not refuse the move.",
+            DefaultValueFactory = _ => []
+        };
         var command = new Command("define", "Prepares both databases and remembers what is to be moved.")
         {
             engine, stop, _schemas, _excluded, copySchema, copyRoles, _noOwner, truncate, verify, jobs, noWayBack, accept,
@@ -95,7 +110,8 @@ internal static class SwitchoverCommand
 
     private static Command Compare()
     {
-        var verify = new Option<SwitchoverVerify>("--verify") { Description = "How much of the rows is compared as well; none by default." };
+        var verify =
+            new Option<SwitchoverVerify>("--verify") { Description = "How much of the rows is compared as well; none by default." };
         var command = new Command("compare", "Lists what differs between the two databases. The exit code is 1 when something does.")
         {
             _schemas, _excluded, _noOwner, verify,
@@ -110,14 +126,16 @@ internal static class SwitchoverCommand
             }
             else
             {
-                Console.Out.WriteLine(differences.Count == 0 ? "No differences." : string.Join(Environment.NewLine, differences.Select(Describe)));
+                Console.Out.WriteLine(
+                    differences.Count == 0 ? "No differences." : string.Join(Environment.NewLine, differences.Select(Describe)));
             }
 
             return differences.Count == 0 ? ExitCodes.Done : ExitCodes.Failed;
         });
         return command;
 
-        static string Describe(DatabaseDifference difference) => $"{difference}{Side("source", difference.Source)}{Side("target", difference.Target)}";
+        static string Describe(DatabaseDifference difference) =>
+            $"{difference}{Side("source", difference.Source)}{Side("target", difference.Target)}";
 
         static string Side(string name, string? text) => string.IsNullOrEmpty(text) ? "" : $"\n{name}: {text}".ReplaceLineEndings("\n    ");
     }
@@ -133,7 +151,8 @@ internal static class SwitchoverCommand
         {
             await using var switchover = Open(parsed);
             ClusterConnection? cluster = null;
-            var request = new MoveRequest(parsed.GetValue(rollback), parsed.GetValue(OperationCommand.Why)!, Caller.Name) { Cluster = () => cluster };
+            var request = new MoveRequest(
+                parsed.GetValue(rollback), parsed.GetValue(OperationCommand.Why)!, Caller.Name) { Cluster = () => cluster };
             var move = await switchover.PrepareAsync(request, cancellationToken);
             var needsCluster = move.Plan.NeedsCluster && !parsed.GetValue(OperationCommand.DryRun);
             await using var opened = cluster = needsCluster ? ConfigurationOptions.Open(parsed) : null;
@@ -142,26 +161,31 @@ internal static class SwitchoverCommand
                 Question = $"Move the application from {move.Plan.From} to {move.Plan.To}?",
                 ShowJson = (report, gap) => Output.Json(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput),
                 Summary = report =>
-                    $"{report.Outcome}: {report.NewPrimary ?? "it is not known which database"} is in charge; {report.DurationSeconds:0.000} s in all, writes stood still for {report.PausedSeconds ?? 0:0.000} s.",
+                    $"{report.Outcome}: {report.NewPrimary ?? "it is not known which database"} is in charge; "
+                        + $"{report.DurationSeconds:0.000} s in all, writes stood still for {report.PausedSeconds ?? 0:0.000} s.",
             }.RunAsync(cancellationToken);
         });
         return command;
     }
 
-    private static Command Status() => Simple("status", "Shows where it stands.", (switchover, cancellationToken) => switchover.GetStatusAsync(cancellationToken));
+    private static Command Status() =>
+        Simple("status", "Shows where it stands.", (switchover, cancellationToken) => switchover.GetStatusAsync(cancellationToken));
 
     private static Command Complete() => Simple(
-        "complete", "Ends the way back: the old database is left as it is.", (switchover, cancellationToken) => switchover.CompleteAsync(cancellationToken));
+        "complete", "Ends the way back: the old database is left as it is.",
+        (switchover, cancellationToken) => switchover.CompleteAsync(cancellationToken));
 
-    private static Command Reset() => Simple("reset", "Undoes an interrupted move and empties the target.", async (switchover, cancellationToken) =>
-    {
-        await switchover.ResetAsync(cancellationToken);
-        return await switchover.GetStatusAsync(cancellationToken);
-    });
+    private static Command Reset() =>
+        Simple("reset", "Undoes an interrupted move and empties the target.", async (switchover, cancellationToken) =>
+        {
+            await switchover.ResetAsync(cancellationToken);
+            return await switchover.GetStatusAsync(cancellationToken);
+        });
 
     private static Command Stop()
     {
-        var reason = new Option<string>("--reason") { Description = "Why, for the log.", DefaultValueFactory = _ => $"stopped by {Caller.Name}" };
+        var reason =
+            new Option<string>("--reason") { Description = "Why, for the log.", DefaultValueFactory = _ => $"stopped by {Caller.Name}" };
         var command = new Command("stop", "Calls off a run; the database in charge stays in charge.") { reason };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -186,7 +210,10 @@ internal static class SwitchoverCommand
             else
             {
                 Output.Table(["Id", "Time", "Type", "Node", "Detail"], log.Select(e => (string[])
-                    [e.Id.ToString(CultureInfo.InvariantCulture), e.At.ToString("u", CultureInfo.InvariantCulture), e.Type, e.Node?.ToString() ?? "", e.Data]));
+                    [
+                        e.Id.ToString(CultureInfo.InvariantCulture), e.At.ToString("u", CultureInfo.InvariantCulture), e.Type,
+                        e.Node?.ToString() ?? "", e.Data
+                    ]));
             }
 
             return ExitCodes.Done;

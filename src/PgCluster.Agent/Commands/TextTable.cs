@@ -2,7 +2,9 @@ using System.Text;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>Rows of text in columns, for people: each column is as wide as its longest text, but "Detail", which wraps where the line ends.</summary>
+/// <summary>
+/// Rows of text in columns, for people: each column is as wide as its longest text, but "Detail", which wraps where the line ends.
+/// </summary>
 internal static class TextTable
 {
     private const string Gap = "  ";

@@ -10,14 +10,17 @@ internal static class WatchCommand
     public static Command Create()
     {
         var all = new Option<bool>("--all") { Description = "Print everything that happens to the cluster, not only to its primary." };
-        var command = new Command("watch", "Prints the primary now and whenever it changes, and when two nodes accept writes, until it is stopped.") { all };
+        var command = new Command(
+            "watch", "Prints the primary now and whenever it changes, and when two nodes accept writes, until it is stopped.") { all };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var json = parsed.GetValue(ConfigurationOptions.Json);
             try
             {
-                await (parsed.GetValue(all) ? PrintEventsAsync(cluster, json, cancellationToken) : PrintPrimaryAsync(cluster, json, cancellationToken));
+                await (parsed.GetValue(all)
+                    ? PrintEventsAsync(cluster, json, cancellationToken)
+                    : PrintPrimaryAsync(cluster, json, cancellationToken));
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
@@ -41,7 +44,8 @@ internal static class WatchCommand
             {
                 Console.Out.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{change.ObservedAt:HH:mm:ss.fff}  {change.Kind,-8} {change.Primary ?? "nobody"} {change.Host}:{change.Port} (revision {change.Revision}){(change.Evidence.Length > 0 ? ": " : "")}{change.Evidence}"));
+                    $"{change.ObservedAt:HH:mm:ss.fff}  {change.Kind,-8} {change.Primary ?? "nobody"} {change.Host}:{change.Port} "
+                        + $"(revision {change.Revision}){(change.Evidence.Length > 0 ? ": " : "")}{change.Evidence}"));
             }
         }
     }
@@ -58,7 +62,8 @@ internal static class WatchCommand
             {
                 Console.Out.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{one.ObservedAt:HH:mm:ss.fff}  {one.Kind,-16} {one.Evidence}{(one.Actor is { } actor ? $" (by {actor})" : "")}{(one.Why.Length > 0 ? $": {one.Why}" : "")}"));
+                    $"{one.ObservedAt:HH:mm:ss.fff}  {one.Kind,-16} {one.Evidence}{(one.Actor is { } actor ? $" (by {actor})" : "")}"
+                        + $"{(one.Why.Length > 0 ? $": {one.Why}" : "")}"));
             }
         }
     }

@@ -6,7 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Agent.Daemons;
 
 /// <summary>
-/// The records of a cluster's daemons on this machine, and the orders for them: <c>&lt;agent.handoff_directory&gt;/CLUSTER/DAEMON/PID.json</c> and <c>PID.order</c>. Without such a directory there are none.
+/// The records of a cluster's daemons on this machine, and the orders for them:
+/// <c>&lt;agent.handoff_directory&gt;/CLUSTER/DAEMON/PID.json</c> and <c>PID.order</c>. Without such a directory there are none.
 /// </summary>
 internal sealed class DaemonDirectory(ClusterConfig config)
 {
@@ -36,7 +37,10 @@ internal sealed class DaemonDirectory(ClusterConfig config)
     /// <summary>Every record whose process is there, or is not expected to be.</summary>
     public IReadOnlyList<ClusterDaemon> Read() => !IsThere || !Directory.Exists(_root)
         ? []
-        : [.. Directory.EnumerateDirectories(_root).SelectMany(Records).Where(d => IsOver(d) || new ProcessIdentity(d.Pid, d.StartTicks).IsRunning)];
+        : [
+            .. Directory.EnumerateDirectories(_root).SelectMany(Records)
+                .Where(d => IsOver(d) || new ProcessIdentity(d.Pid, d.StartTicks).IsRunning)
+        ];
 
     /// <summary>Deletes what processes that are gone have left of a daemon.</summary>
     public void Sweep(string daemon)
@@ -104,5 +108,6 @@ internal sealed class DaemonDirectory(ClusterConfig config)
         }
     }
 
-    private string File(string daemon, int pid, string suffix) => Path.Combine(Of(daemon), pid.ToString(CultureInfo.InvariantCulture) + suffix);
+    private string File(string daemon, int pid, string suffix) =>
+        Path.Combine(Of(daemon), pid.ToString(CultureInfo.InvariantCulture) + suffix);
 }

@@ -5,7 +5,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Daemons;
 
-/// <summary>What this process was told to do: by whoever calls its keeper, or by a SIGHUP, which without an order beside it means to be followed (<c>systemctl reload</c>).</summary>
+/// <summary>
+/// What this process was told to do: by whoever calls its keeper, or by a SIGHUP, which without an order beside it means to be followed
+/// (<c>systemctl reload</c>).
+/// </summary>
 internal sealed partial class DaemonOrders(OwnRecord own, DaemonDirectory directory, ILogger logger) : IDisposable
 {
     private readonly SuccessorLauncher _launcher = new(own, directory, logger);

@@ -10,13 +10,19 @@ internal static class OwnProgram
     public const string StartedByVariable = "PGCLUSTER_STARTED_BY";
 
     /// <summary>
-    /// The program's path as it was given, so that what has been installed there since is found: the process's own link would lead to a file that is deleted, or, behind a symbolic link, to the old version.
+    /// The program's path as it was given, so that what has been installed there since is found: the process's own link would lead to a
+    /// file that is deleted, or, behind a symbolic link, to the old version.
     /// </summary>
-    public static string Path { get; } = IsHosted ? System.IO.Path.Combine(AppContext.BaseDirectory, "pgcluster.dll") : GivenPath() ?? Environment.ProcessPath!;
+    public static string Path { get; } = IsHosted
+        ? System.IO.Path.Combine(AppContext.BaseDirectory, "pgcluster.dll")
+        : GivenPath() ?? Environment.ProcessPath!;
 
     /// <summary>The daemon that has started this process; 0 when none did.</summary>
     public static int StartedBy { get; } =
-        int.TryParse(Environment.GetEnvironmentVariable(StartedByVariable), NumberStyles.None, CultureInfo.InvariantCulture, out var pid) && ProcessStat.Read(Environment.ProcessId)?.ParentPid == pid ? pid : 0;
+        int.TryParse(Environment.GetEnvironmentVariable(StartedByVariable), NumberStyles.None, CultureInfo.InvariantCulture, out var pid)
+            && ProcessStat.Read(Environment.ProcessId)?.ParentPid == pid
+            ? pid
+            : 0;
 
     /// <summary>The words to start it with, before its arguments.</summary>
     public static IReadOnlyList<string> Words => IsHosted ? [Environment.ProcessPath!, Path] : [Path];

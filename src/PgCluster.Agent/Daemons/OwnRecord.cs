@@ -74,7 +74,9 @@ internal sealed partial class OwnRecord : IDisposable
     /// <summary>It does not come to work; the first reason stays.</summary>
     public void Fail(string why) => Change(d => d.State == DaemonState.Starting ? d with { State = DaemonState.Failed, Error = why } : d);
 
-    /// <summary>Leaves it as it is: who reads it sees by the process whether that has ended, and the next daemon of the name sweeps it away.</summary>
+    /// <summary>
+    /// Leaves it as it is: who reads it sees by the process whether that has ended, and the next daemon of the name sweeps it away.
+    /// </summary>
     public void Dispose()
     {
         _timer.Dispose();

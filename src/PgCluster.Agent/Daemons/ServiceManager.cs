@@ -6,7 +6,8 @@ using PgCluster.Adapters.PgBouncer;
 namespace PgCluster.Agent.Daemons;
 
 /// <summary>
-/// systemd, where it waits for this process's word (Type=notify with NotifyAccess=all): it is told which process is at work, so that the unit lives on when another one follows.
+/// systemd, where it waits for this process's word (Type=notify with NotifyAccess=all): it is told which process is at work, so that the
+/// unit lives on when another one follows.
 /// </summary>
 internal static class ServiceManager
 {
@@ -34,7 +35,10 @@ internal static class ServiceManager
     /// <summary>This process is at work, and the unit's main one.</summary>
     public static void TellReady() => Tell(string.Create(CultureInfo.InvariantCulture, $"MAINPID={Environment.ProcessId}\nREADY=1"));
 
-    /// <summary>Another process is the unit's main one. Said by the one that was, too: were it to end before the other one is heard, the unit would end with it.</summary>
+    /// <summary>
+    /// Another process is the unit's main one. Said by the one that was, too: were it to end before the other one is heard, the unit would
+    /// end with it.
+    /// </summary>
     /// <param name="successor">Its id; 0 where it is not known.</param>
     public static void TellFollowed(int successor)
     {

@@ -5,7 +5,9 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Agent.Daemons;
 
-/// <summary>Starts the process that follows this one, by this one's own program and arguments, and writes down why when it does not come to work.</summary>
+/// <summary>
+/// Starts the process that follows this one, by this one's own program and arguments, and writes down why when it does not come to work.
+/// </summary>
 internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory directory, ILogger logger)
 {
     /// <summary>Tells the successor to end where it would become ready.</summary>
@@ -15,7 +17,9 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
     private int _started;
 
     /// <summary>Starts it; what becomes of it shows in its record.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: one is at it already. <see cref="Reason.MissingProgram"/>.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.LockHeld"/>: one is at it already. <see cref="Reason.MissingProgram"/>.
+    /// </exception>
     public void Start(bool rehearse)
     {
         lock (_sync)
@@ -23,11 +27,17 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
             // One that has said how it ended may still be at ending.
             if (_started != 0 && directory.Find(own.Now.Name, _started) is not { State: DaemonState.Failed or DaemonState.Rehearsed })
             {
-                throw new PgClusterException(Reason.LockHeld, string.Create(CultureInfo.InvariantCulture, $"pid {_started} is about to replace it already")) { Target = own.Now.Name };
+                throw new PgClusterException(Reason.LockHeld, string.Create(
+                    CultureInfo.InvariantCulture, $"pid {_started} is about to replace it already")) { Target = own.Now.Name };
             }
 
             // A session of its own: what ends with this process's does not end with it.
-            var start = new ProcessStartInfo("setsid", ["--", .. OwnProgram.Words, .. OwnProgram.Arguments.Where(word => word != RehearsalOption), .. rehearse ? (string[])[RehearsalOption] : []]) { UseShellExecute = false };
+            var start = new ProcessStartInfo(
+                "setsid",
+                [
+                    "--", .. OwnProgram.Words, .. OwnProgram.Arguments.Where(word => word != RehearsalOption),
+                    .. rehearse ? (string[])[RehearsalOption] : []
+                ]) { UseShellExecute = false };
             start.Environment[OwnProgram.StartedByVariable] = Environment.ProcessId.ToString(CultureInfo.InvariantCulture);
             start.Environment[ServiceManager.SocketVariable] = ServiceManager.Socket;
             Process process;
@@ -37,7 +47,9 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
             }
             catch (System.ComponentModel.Win32Exception e)
             {
-                throw new PgClusterException(Reason.MissingProgram, $"setsid, which starts {OwnProgram.Path}, cannot be started: {e.Message}", e) { Target = own.Now.Name };
+                throw new PgClusterException(
+                    Reason.MissingProgram, $"setsid, which starts {OwnProgram.Path}, cannot be started: {e.Message}",
+                    e) { Target = own.Now.Name };
             }
 
             _started = process.Id;
@@ -62,11 +74,23 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
                 return;
             }
 
-            var why = string.Create(CultureInfo.InvariantCulture, $"it ended with {process.ExitCode} before it was ready; its log, which is this daemon's, says why");
+            var why = string.Create(
+                CultureInfo.InvariantCulture,
+                $"it ended with {process.ExitCode} before it was ready; its log, which is this daemon's, says why");
             LogFailed(logger, process.Id, why);
             try
             {
-                directory.Write(own.Now with { Pid = process.Id, StartTicks = startTicks, State = DaemonState.Failed, StartedBy = Environment.ProcessId, Error = why, Listeners = [], Connections = 0, TakeoverMs = null });
+                directory.Write(own.Now with
+                {
+                    Pid = process.Id,
+                    StartTicks = startTicks,
+                    State = DaemonState.Failed,
+                    StartedBy = Environment.ProcessId,
+                    Error = why,
+                    Listeners = [],
+                    Connections = 0,
+                    TakeoverMs = null
+                });
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {

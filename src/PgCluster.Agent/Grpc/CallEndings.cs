@@ -8,17 +8,23 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Agent.Grpc;
 
 /// <summary>
-/// How the calls of a server end that a handler does not end well: an error of ours as the status that fits its reason, with the reason's name in the trailers; what is cut off for a successor or for the end of the
-/// process as Unavailable, so that its client asks again. Of anything else that a handler throws a client hears nothing.
+/// How the calls of a server end that a handler does not end well: an error of ours as the status that fits its reason, with the reason's
+/// name in the trailers; what is cut off for a successor or for the end of the process as Unavailable, so that its client asks again. Of
+/// anything else that a handler throws a client hears nothing.
 /// </summary>
 /// <param name="logger">Is told of calls that failed.</param>
 /// <param name="replaced">Ends the calls that still run, though the server does not stop: another process answers from now on.</param>
 /// <param name="streamsReplaced">Ends the open streams for the same reason.</param>
 /// <param name="stopping">The server stops.</param>
-internal sealed partial class CallEndings(ILogger<CallEndings> logger, CancellationToken replaced, CancellationToken streamsReplaced, CancellationToken stopping) : Interceptor
+internal sealed partial class CallEndings(
+    ILogger<CallEndings> logger, CancellationToken replaced, CancellationToken streamsReplaced, CancellationToken stopping) : Interceptor
 {
-    /// <summary>Whether a request is for a stream: its calls last for as long as their clients like, and nobody waits for their end. Null for one that is no gRPC.</summary>
-    public static bool? IsStream(HttpContext http) => http.GetEndpoint()?.Metadata.GetMetadata<GrpcMethodMetadata>() is { } method ? method.Method.Type != MethodType.Unary : null;
+    /// <summary>
+    /// Whether a request is for a stream: its calls last for as long as their clients like, and nobody waits for their end. Null for one
+    /// that is no gRPC.
+    /// </summary>
+    public static bool? IsStream(HttpContext http) =>
+        http.GetEndpoint()?.Metadata.GetMetadata<GrpcMethodMetadata>() is { } method ? method.Method.Type != MethodType.Unary : null;
 
     /// <summary>The address and port that a call came from.</summary>
     public static string Caller(ServerCallContext context) => context.Peer[(context.Peer.IndexOf(':', StringComparison.Ordinal) + 1)..];
@@ -31,11 +37,13 @@ internal sealed partial class CallEndings(ILogger<CallEndings> logger, Cancellat
         return any;
     }
 
-    public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation) =>
+    public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(
+        TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation) =>
         EndAsync(() => continuation(request, context), context, replaced);
 
     public override Task ServerStreamingServerHandler<TRequest, TResponse>(
-        TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context, ServerStreamingServerMethod<TRequest, TResponse> continuation) => EndAsync(
+        TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context,
+        ServerStreamingServerMethod<TRequest, TResponse> continuation) => EndAsync(
         async () =>
         {
             await continuation(request, responseStream, context);
@@ -77,17 +85,22 @@ internal sealed partial class CallEndings(ILogger<CallEndings> logger, Cancellat
         PgClusterException reasoned => GrpcReason.ToStatus(reasoned),
         // A handler that was interrupted throws what it likes; the interruption is what happened.
         _ when !context.CancellationToken.IsCancellationRequested => null,
-        _ when replacement.IsCancellationRequested => new RpcException(new Status(StatusCode.Unavailable, "The process was replaced: call again, the next one answers.")),
+        _ when replacement.IsCancellationRequested =>
+            new RpcException(new Status(StatusCode.Unavailable, "The process was replaced: call again, the next one answers.")),
         _ when stopping.IsCancellationRequested => new RpcException(new Status(StatusCode.Unavailable, "The server is stopping.")),
         _ => new RpcException(new Status(StatusCode.Cancelled, "The client is gone.")),
     };
 
-    [LoggerMessage(EventId = 7103, EventName = "grpc.call.failed", Level = LogLevel.Information, Message = "{Method} from {Peer}: {Status}: {Detail}")]
+    [LoggerMessage(
+        EventId = 7103, EventName = "grpc.call.failed", Level = LogLevel.Information, Message = "{Method} from {Peer}: {Status}: {Detail}")]
     private partial void LogFailed(string method, string peer, StatusCode status, string detail);
 
-    [LoggerMessage(EventId = 7110, EventName = "grpc.handler.error", Level = LogLevel.Error, Message = "Unexpected error in {Method} from {Peer}")]
+    [LoggerMessage(
+        EventId = 7110, EventName = "grpc.handler.error", Level = LogLevel.Error, Message = "Unexpected error in {Method} from {Peer}")]
     private partial void LogUnexpected(Exception exception, string method, string peer);
 
-    [LoggerMessage(EventId = 7104, EventName = "grpc.handler.fault", Level = LogLevel.Error, Message = "{Method} from {Peer}: the handler failed while its call was cut off")]
+    [LoggerMessage(
+        EventId = 7104, EventName = "grpc.handler.fault", Level = LogLevel.Error,
+        Message = "{Method} from {Peer}: the handler failed while its call was cut off")]
     private partial void LogDefect(Exception exception, string method, string peer);
 }

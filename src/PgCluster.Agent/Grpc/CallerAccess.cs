@@ -11,14 +11,16 @@ namespace PgCluster.Agent.Grpc;
 /// <param name="isPgcm">True at the listener of <c>nodes.pgcm</c>, where callers have an address and no certificate.</param>
 internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, ILogger<CallerAccess> logger) : Interceptor
 {
-    public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
+    public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(
+        TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
         Check(context);
         return continuation(request, context);
     }
 
     public override Task ServerStreamingServerHandler<TRequest, TResponse>(
-        TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context, ServerStreamingServerMethod<TRequest, TResponse> continuation)
+        TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context,
+        ServerStreamingServerMethod<TRequest, TResponse> continuation)
     {
         Check(context);
         return continuation(request, responseStream, context);
@@ -33,12 +35,15 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
         var method = context.Method.TrimStart('/');
         if (isPgcm && context.GetHttpContext().Connection.RemoteIpAddress is var address && !PgcmAccess.Admits(config.Agent, address))
         {
-            throw new PgClusterException(Reason.NotPermitted, $"{address} may not call {method}: that is for the addresses in agent.pgcm_clients of this agent's configuration.");
+            throw new PgClusterException(
+                Reason.NotPermitted,
+                $"{address} may not call {method}: that is for the addresses in agent.pgcm_clients of this agent's configuration.");
         }
 
         // Elsewhere only this machine can call without a certificate.
         var names = NamesOf(context);
-        if (names is not null && CertificateRoles.Of(config, names) is var role && CertificateRoles.Needed(method) is var needed && role < needed)
+        if (names is not null && CertificateRoles.Of(config, names) is var role && CertificateRoles.Needed(method) is var needed
+            && role < needed)
         {
             throw new PgClusterException(
                 Reason.NotPermitted,
@@ -53,6 +58,7 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
         }
     }
 
-    [LoggerMessage(EventId = 7105, EventName = "grpc.call.changes", Level = LogLevel.Information, Message = "{Method} by {Who} from {Peer}")]
+    [LoggerMessage(
+        EventId = 7105, EventName = "grpc.call.changes", Level = LogLevel.Information, Message = "{Method} by {Who} from {Peer}")]
     private partial void LogChange(string method, string who, string peer);
 }

@@ -17,17 +17,21 @@ internal static class GrpcListener
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Listens for gRPC: plain-text HTTP/2 with prior knowledge, or with certificates mutual TLS, where a peer that shows no certificate of the CA
-    /// does not get past the handshake.
+    /// Listens for gRPC: plain-text HTTP/2 with prior knowledge, or with certificates mutual TLS, where a peer that shows no certificate of
+    /// the CA does not get past the handshake.
     /// </summary>
     /// <param name="host">An IP address or a name of this machine; empty or <c>*</c> for all addresses.</param>
     /// <param name="port">The port; 0 for a free one.</param>
     /// <param name="tls">The certificates; null only on loopback.</param>
-    /// <param name="listener">Gives the socket that listens at an address, and keeps it until the server has stopped; null where the server makes its own.</param>
+    /// <param name="listener">
+    /// Gives the socket that listens at an address, and keeps it until the server has stopped; null where the server makes its own.
+    /// </param>
     /// <exception cref="PgClusterException">
-    /// InvalidConfiguration: the host is unknown, a certificate file cannot be used, or the address is not loopback and there are no certificates.
+    /// InvalidConfiguration: the host is unknown, a certificate file cannot be used, or the address is not loopback and there are no
+    /// certificates.
     /// </exception>
-    public static void ListenGrpc(this KestrelServerOptions kestrel, string host, int port, GrpcTlsOptions? tls, Func<IPEndPoint, Socket>? listener = null)
+    public static void ListenGrpc(
+        this KestrelServerOptions kestrel, string host, int port, GrpcTlsOptions? tls, Func<IPEndPoint, Socket>? listener = null)
     {
         var addresses = ResolveUnderRule(host, tls);
         ConfigureStreams(kestrel);
@@ -44,7 +48,8 @@ internal static class GrpcListener
 
     /// <summary>Listens for health checks and metrics: HTTP/1.1, under the same rule.</summary>
     /// <inheritdoc cref="ListenGrpc"/>
-    public static void ListenHttp(this KestrelServerOptions kestrel, string host, int port, GrpcTlsOptions? tls, Func<IPEndPoint, Socket>? listener = null)
+    public static void ListenHttp(
+        this KestrelServerOptions kestrel, string host, int port, GrpcTlsOptions? tls, Func<IPEndPoint, Socket>? listener = null)
     {
         Listen(kestrel, ResolveUnderRule(host, tls), port, tls, HttpProtocols.Http1, listener);
     }
@@ -71,7 +76,9 @@ internal static class GrpcListener
             };
     }
 
-    private static void Listen(KestrelServerOptions kestrel, IPAddress[] addresses, int port, GrpcTlsOptions? tls, HttpProtocols protocols, Func<IPEndPoint, Socket>? listener)
+    private static void Listen(
+        KestrelServerOptions kestrel, IPAddress[] addresses, int port, GrpcTlsOptions? tls, HttpProtocols protocols,
+        Func<IPEndPoint, Socket>? listener)
     {
         var ssl = tls is null ? null : new Renewable<SslServerAuthenticationOptions>(tls, files =>
         {
@@ -135,5 +142,8 @@ internal static class GrpcListener
     }
 
     private static PgClusterException Unknown(string host, Exception? inner) =>
-        new(Reason.InvalidConfiguration, $"the agent cannot listen on '{host}': no address is known by that name.", inner) { Target = host };
+        new(Reason.InvalidConfiguration, $"the agent cannot listen on '{host}': no address is known by that name.", inner)
+        {
+            Target = host
+        };
 }

@@ -11,7 +11,8 @@ namespace PgCluster.Agent.Hosting;
 /// What an agent does after its signal to stop. When systemd stops the unit or the host, the node hands its role over and PostgreSQL
 /// shuts down. A restart leaves PostgreSQL running, and so does a stop of the unit while an operator has suspended the cluster.
 /// </summary>
-internal sealed partial class AgentStop(ClusterConfig config, NodeSupervisor node, StopHandover handover, TimeProvider time, ILogger<AgentStop> logger)
+internal sealed partial class AgentStop(
+    ClusterConfig config, NodeSupervisor node, StopHandover handover, TimeProvider time, ILogger<AgentStop> logger)
 {
     // Only this unit is ordered against etcd, PgBouncer and the network at shutdown.
     private const string PackagedUnit = "pgcluster-supervise.service";
@@ -27,7 +28,9 @@ internal sealed partial class AgentStop(ClusterConfig config, NodeSupervisor nod
         var cause = node.Shutdown.IsServerManaged ? await FindCauseAsync(cancellationToken) : StopCause.AgentOnly;
         if (cause == StopCause.AgentOnly || (cause == StopCause.UnitStop && node.IsClusterSuspended))
         {
-            await (config.Agent.HandoverOnStop ? handover.RunAsync("its agent was asked to stop", false, cancellationToken) : Task.CompletedTask);
+            await (config.Agent.HandoverOnStop
+                ? handover.RunAsync("its agent was asked to stop", false, cancellationToken)
+                : Task.CompletedTask);
             return;
         }
 

@@ -3,7 +3,8 @@ using System.Net;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// How many connections one listener has. Without a limit whoever connects fast enough would take the files that the agent needs to reach etcd; without one for each address, the places of all others.
+/// How many connections one listener has. Without a limit whoever connects fast enough would take the files that the agent needs to reach
+/// etcd; without one for each address, the places of all others.
 /// </summary>
 internal sealed class ConnectionLimit
 {

@@ -6,19 +6,22 @@ using Microsoft.Extensions.Logging.Console;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> have in common: logs in the format of <see cref="LogFormats"/>, and what comes from nowhere but the cluster's configuration. The first SIGTERM, SIGINT or
-/// SIGQUIT drains, the second ends at once.
+/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> have in common: logs in the format of <see cref="LogFormats"/>, and what comes
+/// from nowhere but the cluster's configuration. The first SIGTERM, SIGINT or SIGQUIT drains, the second ends at once.
 /// </summary>
 internal static class Daemon
 {
     /// <summary>Exit code of a process that was told twice to end.</summary>
     public const int Killed = 130;
 
-    /// <summary>A host's builder that takes no settings from files or variables of ASP.NET: the cluster's configuration is the only one.</summary>
+    /// <summary>
+    /// A host's builder that takes no settings from files or variables of ASP.NET: the cluster's configuration is the only one.
+    /// </summary>
     public static WebApplicationBuilder CreateBuilder()
     {
         // The directory it was started in may be one that its user cannot enter: root's home, say, behind sudo.
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "pgcluster", ContentRootPath = AppContext.BaseDirectory });
+        var builder = WebApplication.CreateEmptyBuilder(
+            new WebApplicationOptions { ApplicationName = "pgcluster", ContentRootPath = AppContext.BaseDirectory });
         ConfigureLogs(builder.Logging);
         return builder;
     }
@@ -28,7 +31,8 @@ internal static class Daemon
 
     private static void ConfigureLogs(ILoggingBuilder logging)
     {
-        logging.SetMinimumLevel(LogLevel.Information).AddFilter("Microsoft.AspNetCore", LogLevel.Warning).AddFilter("Microsoft.Hosting", LogLevel.Warning).AddFilter("Grpc", LogLevel.Warning);
+        logging.SetMinimumLevel(LogLevel.Information).AddFilter("Microsoft.AspNetCore", LogLevel.Warning)
+            .AddFilter("Microsoft.Hosting", LogLevel.Warning).AddFilter("Grpc", LogLevel.Warning);
 
         // The library logs an error when a caller disconnects in the middle of its request. CallEndings logs the handlers' own errors.
         logging.AddFilter("Grpc.AspNetCore.Server.ServerCallHandler", LogLevel.None);
@@ -45,7 +49,8 @@ internal static class Daemon
         else
         {
             var timestamp = Console.IsErrorRedirected ? "yyyy-MM-dd HH:mm:ss.fff " : "HH:mm:ss.fff ";
-            logging.AddSimpleConsole(o => (o.SingleLine, o.TimestampFormat, o.ColorBehavior) = (true, timestamp, LoggerColorBehavior.Disabled));
+            logging.AddSimpleConsole(
+                o => (o.SingleLine, o.TimestampFormat, o.ColorBehavior) = (true, timestamp, LoggerColorBehavior.Disabled));
         }
 
         logging.AddProvider(RecentLog.OfProcess);

@@ -12,7 +12,8 @@ using PgCluster.Handoff;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// A daemon's part in its upgrade: it takes sockets and state over from the running one, and gives both to whoever is started next. Where <c>agent.handoff_directory</c> is empty it does neither.
+/// A daemon's part in its upgrade: it takes sockets and state over from the running one, and gives both to whoever is started next. Where
+/// <c>agent.handoff_directory</c> is empty it does neither.
 /// </summary>
 internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 {
@@ -60,7 +61,10 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     /// <summary>Waited for before the daemon is asked to end its work, so that nobody is cut off.</summary>
     public Func<CancellationToken, Task> UntilAtRest { get; set; } = _ => Task.CompletedTask;
 
-    /// <summary>The try of whoever comes next. When it has <see cref="HandoffAttempt.Asked"/>, the daemon ends its work and calls <see cref="GiveAsync"/>.</summary>
+    /// <summary>
+    /// The try of whoever comes next. When it has <see cref="HandoffAttempt.Asked"/>, the daemon ends its work and calls
+    /// <see cref="GiveAsync"/>.
+    /// </summary>
     public HandoffAttempt Next
     {
         get
@@ -77,8 +81,11 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     /// <param name="daemon">What this process is to its cluster, as a directory's name: the same for all that follow one another.</param>
     /// <param name="rehearses">Whether it is to end where it would become ready.</param>
     /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the directory cannot be used. <see cref="Reason.PlanStale"/>: the running process stays.</exception>
-    public static async Task<DaemonHandoff> StartAsync(ClusterConfig config, string daemon, bool rehearses, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidConfiguration"/>: the directory cannot be used. <see cref="Reason.PlanStale"/>: the running process stays.
+    /// </exception>
+    public static async Task<DaemonHandoff> StartAsync(
+        ClusterConfig config, string daemon, bool rehearses, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
     {
         if (rehearses && config.Agent.HandoffDirectory.Length == 0)
         {
@@ -116,7 +123,9 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
                 case HandoffException { Error: HandoffError.DirectoryUnusable } or IOException or UnauthorizedAccessException:
                     throw Unusable(handoff.Directory.Of(daemon), e);
                 case HandoffException:
-                    throw new PgClusterException(Reason.PlanStale, $"nothing was taken over from the process that runs as {daemon}: {e.Message}", e) { Target = daemon };
+                    throw new PgClusterException(
+                        Reason.PlanStale, $"nothing was taken over from the process that runs as {daemon}: {e.Message}",
+                        e) { Target = daemon };
                 default:
                     throw;
             }
@@ -136,12 +145,14 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         catch (HandoffException e)
         {
             Record.Fail($"it cannot listen on {endPoint}: {e.Message}");
-            throw new PgClusterException(Reason.InvalidConfiguration, $"the agent cannot listen on {endPoint}: {e.Message}", e) { Target = endPoint.ToString() };
+            throw new PgClusterException(
+                Reason.InvalidConfiguration, $"the agent cannot listen on {endPoint}: {e.Message}", e) { Target = endPoint.ToString() };
         }
     }
 
     /// <summary>
-    /// Has all that this process needs to be at work while another one still is, which goes on where something fails. Without another one it is not waited for: a lease may be running out, and the work comes first.
+    /// Has all that this process needs to be at work while another one still is, which goes on where something fails. Without another one
+    /// it is not waited for: a lease may be running out, and the work comes first.
     /// </summary>
     /// <param name="preparation">What it needs; not begun where nobody is at work.</param>
     public async Task PrepareAsync(Func<Task> preparation)
@@ -156,7 +167,10 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
     }
 
-    /// <summary>Makes this process the one that is at work; the one before it has ended its work when this returns. Once; afterwards, when nobody has followed, it ends the streams of the work before.</summary>
+    /// <summary>
+    /// Makes this process the one that is at work; the one before it has ended its work when this returns. Once; afterwards, when nobody
+    /// has followed, it ends the streams of the work before.
+    /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it is not, and has to end.</exception>
     /// <exception cref="RehearsedException">It has what it needs to be at work, and was only to show that.</exception>
     public async Task ReadyAsync(CancellationToken cancellationToken)
@@ -178,7 +192,11 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
             await (_handoff?.ReadyAsync(cancellationToken) ?? Task.CompletedTask);
             _isReady = true;
             Orders.Listen();
-            Record.Change(d => d with { State = DaemonState.Running, TakeoverMs = _handoff?.Predecessor is null ? null : _time.GetElapsedTime(_began).TotalMilliseconds });
+            Record.Change(d => d with
+            {
+                State = DaemonState.Running,
+                TakeoverMs = _handoff?.Predecessor is null ? null : _time.GetElapsedTime(_began).TotalMilliseconds
+            });
             ServiceManager.TellReady();
         }
         catch (HandoffException e)
@@ -192,7 +210,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     public HandedState? TakeInherited() => Interlocked.Exchange(ref _inherited, null);
 
     /// <summary>
-    /// For a daemon that was asked and has ended its work: lets go of what it holds and says what it knew. True when the successor goes on from there; false when this process has to, and holds it again.
+    /// For a daemon that was asked and has ended its work: lets go of what it holds and says what it knew. True when the successor goes on
+    /// from there; false when this process has to, and holds it again.
     /// </summary>
     /// <param name="attempt">Who has asked.</param>
     /// <param name="poolers">The poolers that this process keeps.</param>
@@ -235,7 +254,10 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
     }
 
-    /// <summary>For a daemon that was followed, when it has ended all else: lets go of the sockets, and returns when the streams have ended, by themselves or after <c>agent.drain_timeout</c>.</summary>
+    /// <summary>
+    /// For a daemon that was followed, when it has ended all else: lets go of the sockets, and returns when the streams have ended, by
+    /// themselves or after <c>agent.drain_timeout</c>.
+    /// </summary>
     /// <param name="now">Ends them at once.</param>
     public Task EndStreamsAsync(CancellationToken now)
     {
@@ -255,7 +277,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
     }
 
-    async ValueTask<StateSnapshot> IApplicationState.CaptureAsync(StateMoment moment, HandoffPeer successor, CancellationToken cancellationToken)
+    async ValueTask<StateSnapshot> IApplicationState.CaptureAsync(
+        StateMoment moment, HandoffPeer successor, CancellationToken cancellationToken)
     {
         if (moment == StateMoment.Preview)
         {
@@ -295,11 +318,15 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
     }
 
-    /// <summary>Waits for that as long as another process is at work; one of another container, whose id is not known here (0), is taken to be.</summary>
+    /// <summary>
+    /// Waits for that as long as another process is at work; one of another container, whose id is not known here (0), is taken to be.
+    /// </summary>
     private async Task UnlessAloneAsync(Task preparation, int atWork)
     {
         using var end = new CancellationTokenSource();
-        var gone = atWork == 0 ? Task.Delay(Timeout.InfiniteTimeSpan, _time, end.Token) : ProcessIdentity.Find(atWork)?.WaitForExitAsync(_time, end.Token) ?? Task.CompletedTask;
+        var gone = atWork == 0
+            ? Task.Delay(Timeout.InfiniteTimeSpan, _time, end.Token)
+            : ProcessIdentity.Find(atWork)?.WaitForExitAsync(_time, end.Token) ?? Task.CompletedTask;
         if (await Task.WhenAny(preparation, gone) == preparation)
         {
             await end.CancelAsync();
@@ -319,7 +346,10 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new HandoffRefusedException(string.Create(CultureInfo.InvariantCulture, $"it was not at rest within {ToRest.TotalSeconds:0} s: a request is still running, what it has begun is not finished, or it leads and etcd does not answer"));
+            throw new HandoffRefusedException(string.Create(
+                CultureInfo.InvariantCulture,
+                $"it was not at rest within {ToRest.TotalSeconds:0} s: a request is still running, what it has begun is not finished, "
+                    + $"or it leads and etcd does not answer"));
         }
     }
 
@@ -336,7 +366,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         return ValueTask.CompletedTask;
     }
 
-    ValueTask IApplicationState.AdoptAsync(StateSnapshot? snapshot, StateMoment moment, HandoffPeer owner, CancellationToken cancellationToken)
+    ValueTask IApplicationState.AdoptAsync(
+        StateSnapshot? snapshot, StateMoment moment, HandoffPeer owner, CancellationToken cancellationToken)
     {
         var state = HandedState.Read(snapshot, owner.ApplicationVersion);
         if (moment == StateMoment.Final)

@@ -25,7 +25,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> serve: a gRPC listener and, where asked for, an HTTP one, on sockets that a successor may go on with.
+/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> serve: a gRPC listener and, where asked for, an HTTP one, on sockets that a
+/// successor may go on with.
 /// </summary>
 internal sealed partial class DaemonServer : IAsyncDisposable
 {
@@ -55,9 +56,12 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     private volatile bool _isFollowed;
     private bool _isLeftToStreams;
 
-    private DaemonServer(DaemonHandoff handoff, ClusterConfig config, bool isPgcm, Action<KestrelServerOptions, Func<string, Func<IPEndPoint, Socket>?>>? listen, TimeProvider time)
+    private DaemonServer(
+        DaemonHandoff handoff, ClusterConfig config, bool isPgcm,
+        Action<KestrelServerOptions, Func<string, Func<IPEndPoint, Socket>?>>? listen, TimeProvider time)
     {
-        (_handoff, _transport, _time) = (handoff, new DrainingTransport { Counted = handoff.Record.AddConnections, Refused = SayRefused, Time = time }, time);
+        (_handoff, _transport, _time) =
+            (handoff, new DrainingTransport { Counted = handoff.Record.AddConnections, Refused = SayRefused, Time = time }, time);
         var builder = Daemon.CreateBuilder();
         builder.Services.AddRoutingCore();
         builder.Services.AddSingleton<IHostLifetime, SignalsElsewhere>();
@@ -83,7 +87,8 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         });
         builder.Services.AddSingleton(services => new CallerAccess(config, isPgcm, services.GetRequiredService<ILogger<CallerAccess>>()));
         builder.Services.AddSingleton(services => new CallEndings(
-            services.GetRequiredService<ILogger<CallEndings>>(), _replaced.Token, _streamsReplaced.Token, services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping));
+            services.GetRequiredService<ILogger<CallEndings>>(), _replaced.Token, _streamsReplaced.Token,
+            services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping));
         App = builder.Build();
         _logger = App.Services.GetRequiredService<ILogger<DaemonServer>>();
 
@@ -121,28 +126,34 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     /// <param name="http">Where plain HTTP endpoints listen; null for nowhere.</param>
     /// <param name="config">The cluster: the certificates of both listeners, and who may do what.</param>
     /// <param name="handoff">Has the sockets.</param>
-    public static DaemonServer Create(HostPort? grpc, HostPort? http, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) => new(
-        handoff, config, isPgcm: false,
-        grpc is null && http is null ? null : (kestrel, sockets) =>
-        {
-            var certificates = config.Tls is { Enabled: true } tls ? new GrpcTlsOptions(tls.CaFile, tls.CertFile, tls.KeyFile) : null;
-            if (grpc is not null)
+    public static DaemonServer Create(HostPort? grpc, HostPort? http, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) =>
+        new(
+            handoff, config, isPgcm: false,
+            grpc is null && http is null ? null : (kestrel, sockets) =>
             {
-                kestrel.ListenGrpc(grpc.Host, grpc.Port, certificates, sockets("grpc"));
-            }
+                var certificates = config.Tls is { Enabled: true } tls ? new GrpcTlsOptions(tls.CaFile, tls.CertFile, tls.KeyFile) : null;
+                if (grpc is not null)
+                {
+                    kestrel.ListenGrpc(grpc.Host, grpc.Port, certificates, sockets("grpc"));
+                }
 
-            if (http is not null)
-            {
-                kestrel.ListenHttp(http.Host, http.Port, certificates, sockets("http"));
-            }
-        },
-        time);
+                if (http is not null)
+                {
+                    kestrel.ListenHttp(http.Host, http.Port, certificates, sockets("http"));
+                }
+            },
+            time);
 
     /// <summary>Makes that of a service that is for everybody: gRPC without certificates, on any address.</summary>
     public static DaemonServer CreatePlainText(HostPort address, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) =>
-        new(handoff, config, isPgcm: true, (kestrel, sockets) => kestrel.ListenPlainText(address.Host, address.Port, sockets("plain")), time);
+        new(
+            handoff, config, isPgcm: true, (kestrel, sockets) => kestrel.ListenPlainText(address.Host, address.Port, sockets("plain")),
+            time);
 
-    /// <summary>Serves gRPC services, and gRPC's own health service, which calls each of them serving for as long as the process accepts: it says nothing of the node.</summary>
+    /// <summary>
+    /// Serves gRPC services, and gRPC's own health service, which calls each of them serving for as long as the process accepts: it says
+    /// nothing of the node.
+    /// </summary>
     public void Serve(params IEnumerable<ServerServiceDefinition> services)
     {
         var health = new HealthServiceImpl();
@@ -151,7 +162,8 @@ internal sealed partial class DaemonServer : IAsyncDisposable
             App.MapGrpcService(service);
         }
 
-        var methods = ((IEndpointRouteBuilder)App).DataSources.SelectMany(s => s.Endpoints).Select(e => e.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method.ServiceName);
+        var methods = ((IEndpointRouteBuilder)App).DataSources.SelectMany(s => s.Endpoints)
+            .Select(e => e.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method.ServiceName);
         foreach (var name in methods.OfType<string>().Append("").Distinct())
         {
             health.SetStatus(name, HealthCheckResponse.Types.ServingStatus.Serving);
@@ -174,7 +186,10 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns when no request has run for longer than a second: whoever drains then cuts nobody off. Streams are none: they may run for ever.</summary>
+    /// <summary>
+    /// Returns when no request has run for longer than a second: whoever drains then cuts nobody off. Streams are none: they may run for
+    /// ever.
+    /// </summary>
     public async Task UntilAtRestAsync(CancellationToken cancellationToken)
     {
         while (_running.Values.Any(began => _time.GetElapsedTime(began) > Short))
@@ -183,13 +198,17 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Has all that it needs to serve when this returns, and accepts nobody before <see cref="Open"/>: what cannot work shows while the process before this one is still at work.</summary>
+    /// <summary>
+    /// Has all that it needs to serve when this returns, and accepts nobody before <see cref="Open"/>: what cannot work shows while the
+    /// process before this one is still at work.
+    /// </summary>
     public async Task StartAsync()
     {
         await App.StartAsync(CancellationToken.None);
         if (_sockets.Count > 0)
         {
-            // The native program's first stack trace sorts the names of all methods, for 30 ms. An accept that is broken off makes one, just when nobody else accepts.
+            // The native program's first stack trace sorts the names of all methods, for 30 ms. An accept that is broken off makes one,
+            // just when nobody else accepts.
             _ = Environment.StackTrace;
         }
     }
@@ -204,15 +223,21 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Serves until one of the tokens ends it, or until one of its tasks fails: a daemon that only half works must not look alive.</summary>
+    /// <summary>
+    /// Serves until one of the tokens ends it, or until one of its tasks fails: a daemon that only half works must not look alive.
+    /// </summary>
     /// <param name="work">What the daemon does beside serving.</param>
     /// <param name="stop">Ends it: requests that run are told so.</param>
-    /// <param name="drain">Ends it for a successor: nobody is accepted any more, and what has been asked is answered first. Open streams go on: they are the handoff's from then on.</param>
+    /// <param name="drain">
+    /// Ends it for a successor: nobody is accepted any more, and what has been asked is answered first. Open streams go on: they are the
+    /// handoff's from then on.
+    /// </param>
     public async Task RunUntilAsync(IReadOnlyList<Task> work, CancellationToken stop, CancellationToken drain)
     {
         foreach (var task in work)
         {
-            _ = task.ContinueWith(_ => App.Lifetime.StopApplication(), CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+            _ = task.ContinueWith(
+                _ => App.Lifetime.StopApplication(), CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         }
 
         using (var either = CancellationTokenSource.CreateLinkedTokenSource(drain, stop, App.Lifetime.ApplicationStopping))
@@ -267,7 +292,8 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         await _replaced.CancelAsync();
         _isFollowed = true;
         await UntilAnsweredAsync();
-        _handoff.Keep(new OpenStreams(App, served, () => _streams, _streamsReplaced, _cut, _time, App.Services.GetRequiredService<ILogger<OpenStreams>>()));
+        _handoff.Keep(new OpenStreams(
+            App, served, () => _streams, _streamsReplaced, _cut, _time, App.Services.GetRequiredService<ILogger<OpenStreams>>()));
         _isLeftToStreams = true;
     }
 
@@ -338,7 +364,10 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         }
     }
 
-    [LoggerMessage(5024, LogLevel.Warning, "Connections are refused, one from {Address}: a listener takes {Most}, and {MostOfOne} of one address. Let a packet filter allow known hosts only")]
+    [LoggerMessage(
+        5024, LogLevel.Warning,
+        "Connections are refused, one from {Address}: a listener takes {Most}, and {MostOfOne} of one address. "
+            + "Let a packet filter allow known hosts only")]
     private static partial void LogRefused(ILogger logger, IPAddress address, int most, int mostOfOne);
 }
 
@@ -357,7 +386,9 @@ internal sealed class NoListener : IServer
     }
 }
 
-/// <summary>Keeps the host from ending by itself at a signal: <see cref="StopSignals"/> hears them, and an agent may have work to do before it ends.</summary>
+/// <summary>
+/// Keeps the host from ending by itself at a signal: <see cref="StopSignals"/> hears them, and an agent may have work to do before it ends.
+/// </summary>
 internal sealed class SignalsElsewhere : IHostLifetime
 {
     public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

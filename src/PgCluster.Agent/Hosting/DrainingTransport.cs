@@ -8,12 +8,14 @@ using PgCluster.Handoff;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// Kestrel's own sockets, which accept from <see cref="Open"/> on, and can stop accepting while the connections they have live on. Kestrel does both in one, and closes what it has accepted and
-/// not read from: a client of HTTP/1.1 that came in that moment would lose its request.
+/// Kestrel's own sockets, which accept from <see cref="Open"/> on, and can stop accepting while the connections they have live on. Kestrel
+/// does both in one, and closes what it has accepted and not read from: a client of HTTP/1.1 that came in that moment would lose its
+/// request.
 /// </summary>
 internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
-    private readonly SocketTransportFactory _sockets = new(Options.Create(new SocketTransportOptions { Backlog = DescriptorStore.DefaultBacklog }), NullLoggerFactory.Instance);
+    private readonly SocketTransportFactory _sockets = new(
+        Options.Create(new SocketTransportOptions { Backlog = DescriptorStore.DefaultBacklog }), NullLoggerFactory.Instance);
     private readonly Lock _sync = new();
     private readonly List<Listener> _listeners = [];
     private readonly Dictionary<string, (TaskCompletionSource Asked, long Since)> _silent = new(StringComparer.Ordinal);
@@ -36,7 +38,9 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
         return listener;
     }
 
-    /// <summary>Accepts from now on. Until then whoever connects waits in the listener's queue, which other processes may accept from.</summary>
+    /// <summary>
+    /// Accepts from now on. Until then whoever connects waits in the listener's queue, which other processes may accept from.
+    /// </summary>
     public void Open() => _opened.TrySetResult();
 
     /// <summary>A request has come over a connection.</summary>
@@ -61,7 +65,9 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
         }
     }
 
-    /// <summary>Waits until every connection that was accepted of late has brought a request or has ended; at the deadline it stops waiting.</summary>
+    /// <summary>
+    /// Waits until every connection that was accepted of late has brought a request or has ended; at the deadline it stops waiting.
+    /// </summary>
     /// <param name="recent">One that has brought nothing for longer than this is a client's spare one.</param>
     public async Task AllHaveAskedAsync(TimeSpan recent, CancellationToken deadline)
     {
@@ -78,7 +84,9 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
     {
         lock (_sync)
         {
-            _silent.Add(connection.ConnectionId, (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), Time.GetTimestamp()));
+            _silent.Add(
+                connection.ConnectionId,
+                (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), Time.GetTimestamp()));
         }
 
         Counted(1);

@@ -7,7 +7,8 @@ using PgCluster.Handoff;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What a daemon's successor goes on from. A leader's lease is not in it: that stands in etcd, and the node's next agent takes it over there, whoever it is.
+/// What a daemon's successor goes on from. A leader's lease is not in it: that stands in etcd, and the node's next agent takes it over
+/// there, whoever it is.
 /// </summary>
 /// <param name="Pauses">What is held of each pooler that the process keeps, by its name.</param>
 /// <param name="Node">What the agent of a node remembers; null for a process that is none.</param>
@@ -27,12 +28,15 @@ internal sealed record HandedState(IReadOnlyDictionary<string, KeptPause> Pauses
         if (snapshot is not { Version: <= Version })
         {
             throw new HandoffRefusedException(
-                $"pgcluster {ProductVersion.Text} cannot go on from the state of {applicationVersion ?? "an unknown version"} ({(snapshot is null ? "none" : $"form {snapshot.Version}")}, this one reads {Version}): stop that one before this one is started");
+                $"pgcluster {ProductVersion.Text} cannot go on from the state of {applicationVersion ?? "an unknown version"} "
+                    + $"({(snapshot is null ? "none" : $"form {snapshot.Version}")}, this one reads {Version}): "
+                    + $"stop that one before this one is started");
         }
 
         try
         {
-            return JsonSerializer.Deserialize(snapshot.Content.Span, DaemonJson.Default.HandedState) ?? throw new JsonException("it is null");
+            return JsonSerializer.Deserialize(snapshot.Content.Span, DaemonJson.Default.HandedState)
+                ?? throw new JsonException("it is null");
         }
         catch (JsonException e)
         {

@@ -2,7 +2,9 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>systemd's journal as standard error. It removes a prefix such as &lt;3&gt; from each line and takes it for the priority.</summary>
+/// <summary>
+/// systemd's journal as standard error. It removes a prefix such as &lt;3&gt; from each line and takes it for the priority.
+/// </summary>
 internal static class Journal
 {
     /// <summary>Child processes inherit JOURNAL_STREAM even when their output is redirected, so its inode is compared.</summary>
@@ -27,5 +29,6 @@ internal static class Journal
 
     /// <summary>The text with the prefix on every line: each line becomes an entry of its own.</summary>
     public static string Lines(LogLevel level, string text) =>
-        string.Concat(text.ReplaceLineEndings("\n").Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => $"{Prefix(level)}{line}\n"));
+        string.Concat(
+            text.ReplaceLineEndings("\n").Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => $"{Prefix(level)}{line}\n"));
 }

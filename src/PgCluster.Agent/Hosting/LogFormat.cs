@@ -24,7 +24,8 @@ internal static class LogFormats
         null or "" => isRedirected ? LogFormat.Json : LogFormat.Text,
         "TEXT" => LogFormat.Text,
         "JSON" => LogFormat.Json,
-        _ => throw new PgClusterException(Reason.InvalidConfiguration, $"{Variable} is '{chosen}'; expected text or json") { Target = Variable },
+        _ => throw new PgClusterException(
+            Reason.InvalidConfiguration, $"{Variable} is '{chosen}'; expected text or json") { Target = Variable },
     };
 
     public static void ConfigureJson(JsonConsoleFormatterOptions options) => options.TimestampFormat = "O";

@@ -49,7 +49,8 @@ internal sealed partial class NativeNodeHost(
         }
 
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, attempt.Asked);
-        await MemberWatch.WaitForChangeAsync(store, membership, loaded.Config.Agent.ProbeInterval, time, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await MemberWatch.WaitForChangeAsync(store, membership, loaded.Config.Agent.ProbeInterval, time, either.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return await parts.GiveIfAskedAsync(handoff, attempt, cancellationToken);
     }
 
@@ -71,8 +72,10 @@ internal sealed partial class NativeNodeHost(
         var config = membership.Config;
         await using var services = new NodeServices(self, config, store, parts, handoff, time, logs);
         await using var node = new NodeSupervisor(
-            self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus, parts.Guard,
-            time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
+            self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus,
+            parts.Guard,
+            time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName,
+            RoleHookProgram.Of(config.Roles, time));
         var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
         var handover = new StopHandover(self.Name, cluster, logs.CreateLogger<StopHandover>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
@@ -83,11 +86,13 @@ internal sealed partial class NativeNodeHost(
 
         using var stop = new CancellationTokenSource();
         var working = services.RunAsync(node, attempt, stop, handover.EndAsync);
-        var changed = membership.Changed.ContinueWith(_ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        var changed = membership.Changed.ContinueWith(
+            _ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
         var ending = StopWhenAskedAsync(agentStop, stop, cancellationToken);
         await working.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await stop.CancelAsync();
-        await Task.WhenAll(ending, membership.Changed.IsCompleted ? changed : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(ending, membership.Changed.IsCompleted ? changed : Task.CompletedTask)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await agentStop.StopServerAsync();
         await working;
         parts.Memory = node.Memory;
@@ -126,7 +131,10 @@ internal sealed partial class NativeNodeHost(
         }
     }
 
-    /// <summary>What stands in the store. One that does not answer keeps nobody from serving: the agent sees to it that nothing is done by what it could not read.</summary>
+    /// <summary>
+    /// What stands in the store. One that does not answer keeps nobody from serving: the agent sees to it that nothing is done by what it
+    /// could not read.
+    /// </summary>
     private static async Task<Members> ReadMembersAsync(EtcdStore store, ILogger log, CancellationToken cancellationToken)
     {
         try
@@ -156,6 +164,9 @@ internal sealed partial class NativeNodeHost(
     [LoggerMessage(5003, LogLevel.Warning, "The cluster's nodes are those of the file until etcd answers: {Error}")]
     private static partial void LogNotRead(ILogger logger, string error);
 
-    [LoggerMessage(5005, LogLevel.Warning, "etcd names data_directory '{Data}' and log_file '{Log}'; this agent takes '{OwnData}' and '{OwnLog}'. To change them, change its configuration file")]
+    [LoggerMessage(
+        5005, LogLevel.Warning,
+        "etcd names data_directory '{Data}' and log_file '{Log}'; this agent takes '{OwnData}' and '{OwnLog}'. To change them, "
+            + "change its configuration file")]
     private static partial void LogOwnPaths(ILogger logger, string data, string log, string ownData, string ownLog);
 }

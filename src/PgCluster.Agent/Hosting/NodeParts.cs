@@ -12,8 +12,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What an agent keeps when it begins anew with other nodes: its PostgreSQL, whose end it notices as its parent, the guard beside it, the pauses it holds, and what it
-/// remembers.
+/// What an agent keeps when it begins anew with other nodes: its PostgreSQL, whose end it notices as its parent, the guard beside it, the
+/// pauses it holds, and what it remembers.
 /// </summary>
 internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsyncDisposable
 {
@@ -37,7 +37,8 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
     {
         if (self.DataDirectory.Length == 0)
         {
-            throw new PgClusterException(Reason.InvalidConfiguration, $"node {self.Name} has no data_directory; its agent needs one") { Target = self.Name };
+            throw new PgClusterException(
+                Reason.InvalidConfiguration, $"node {self.Name} has no data_directory; its agent needs one") { Target = self.Name };
         }
 
         var options = Options(config, self);
@@ -63,7 +64,9 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         }
     }
 
-    /// <summary>Goes on from what the process before this one knew, when it has ended its work; <see cref="UseAsync"/> comes first.</summary>
+    /// <summary>
+    /// Goes on from what the process before this one knew, when it has ended its work; <see cref="UseAsync"/> comes first.
+    /// </summary>
     public void GoOnFrom(HandedState state)
     {
         Memory = state.Node;
@@ -74,7 +77,10 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
     public async Task<bool> GiveIfAskedAsync(DaemonHandoff handoff, HandoffAttempt attempt, CancellationToken cancellationToken) =>
         attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, Poolers, Memory, cancellationToken);
 
-    /// <summary>The node was removed: the server is stopped where that was asked for, and then left alone. One that this agent has not seen as a member is not touched.</summary>
+    /// <summary>
+    /// The node was removed: the server is stopped where that was asked for, and then left alone. One that this agent has not seen as a
+    /// member is not touched.
+    /// </summary>
     public async Task LeaveAsync(bool stopServer)
     {
         try

@@ -15,11 +15,14 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>What runs around a node's agent under every manager: its listeners, its health checks and its poolers.</summary>
-internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClusterStore store, NodeParts parts, DaemonHandoff handoff, TimeProvider time, ILoggerFactory logs) : IAsyncDisposable
+internal sealed class NodeServices(
+    NodeConfig self, ClusterConfig config, IClusterStore store, NodeParts parts, DaemonHandoff handoff, TimeProvider time,
+    ILoggerFactory logs) : IAsyncDisposable
 {
     private readonly DaemonServer _server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
 
-    // pgsql-cluster-manager's clients know no certificates, so anybody who reaches this address may pause and move: a listener of its own, and only where nodes.pgcm asks for it.
+    // pgsql-cluster-manager's clients know no certificates, so anybody who reaches this address may pause and move: a listener of its own,
+    // and only where nodes.pgcm asks for it.
     private readonly DaemonServer? _pgcm = self.Pgcm is { } address ? DaemonServer.CreatePlainText(address, config, handoff, time) : null;
     private Task _listening = Task.CompletedTask;
     private CheckGauges? _checks;
@@ -42,7 +45,8 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
             lag.Sample();
             if (ServiceManager.Socket is not null && node.LastStatus is { } status)
             {
-                ServiceManager.TellStatus(StatusLine.Of(lag.Measure(node.Describe(status)).Postgres, config, node.IsSuspended, node.StoreReachable));
+                ServiceManager.TellStatus(
+                    StatusLine.Of(lag.Measure(node.Describe(status)).Postgres, config, node.IsSuspended, node.StoreReachable));
             }
         };
         _pgcm?.Serve(Failover.BindService(pgcm));
@@ -73,7 +77,8 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     }
 
     /// <summary>Works until a successor asks for the work or <paramref name="stop"/> is cancelled, as it always is afterwards.</summary>
-    public async Task RunAsync(AgentLoop node, HandoffAttempt attempt, CancellationTokenSource stop, Func<CancellationToken, Task>? beside = null)
+    public async Task RunAsync(
+        AgentLoop node, HandoffAttempt attempt, CancellationTokenSource stop, Func<CancellationToken, Task>? beside = null)
     {
         Array.ForEach(Listeners, l => l.Open());
         handoff.Orders.DrainAsync = deadline => Task.WhenAll(Listeners.Select(l => l.UntilUnusedAsync(deadline)));

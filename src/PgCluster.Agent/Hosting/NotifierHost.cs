@@ -9,7 +9,10 @@ using PgCluster.Engine.Ports;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>Runs the notifier for as long as the agent lives, also while that begins anew with other nodes. It has a connection to etcd of its own, apart from the leader's lease.</summary>
+/// <summary>
+/// Runs the notifier for as long as the agent lives, also while that begins anew with other nodes. It has a connection to etcd of its own,
+/// apart from the leader's lease.
+/// </summary>
 internal static class NotifierHost
 {
     /// <summary>The figures of this process's receivers; none when it has no receiver.</summary>

@@ -13,21 +13,24 @@ namespace PgCluster.Agent.Hosting;
 /// <summary><c>pgcluster observe</c>: one more vote on the nodes' health, from a host without a PostgreSQL.</summary>
 internal static class ObserveHost
 {
-    public static async Task<int> RunAsync(LoadedConfig loaded, string name, HostPort? http, bool rehearses, CancellationToken cancellationToken)
+    public static async Task<int> RunAsync(
+        LoadedConfig loaded, string name, HostPort? http, bool rehearses, CancellationToken cancellationToken)
     {
         // Without its certificate it would reach no agent, and vote against all of them.
         if (CertificateFiles.Read(loaded.Config).FirstOrDefault(file => file.Problem.Length > 0) is { } unusable)
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"{unusable.Option} cannot be used: {unusable.Problem} Certificate and key have to belong together, and to the user {Environment.UserName}: chown them, and leave the key at mode 0600.");
+                $"{unusable.Option} cannot be used: {unusable.Problem} Certificate and key have to belong together, "
+                    + $"and to the user {Environment.UserName}: chown them, and leave the key at mode 0600.");
         }
 
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
         await using var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
-        await using var handoff = await DaemonHandoff.StartAsync(loaded.Config, $"observe-{name}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
+        await using var handoff = await DaemonHandoff.StartAsync(
+            loaded.Config, $"observe-{name}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
         while (!signals.Token.IsCancellationRequested)
         {
             var attempt = handoff.Next;
@@ -46,7 +49,8 @@ internal static class ObserveHost
 
     /// <summary>Observes until the cluster's nodes have changed, a successor asks for the work, or the token ends it.</summary>
     private static async Task RunAsync(
-        string name, HostPort? http, ClusterMembership membership, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
+        string name, HostPort? http, ClusterMembership membership, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt,
+        TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
         var config = membership.Config;
         await using (var server = DaemonServer.Create(null, http, config, handoff, time))

@@ -10,7 +10,8 @@ namespace PgCluster.Agent.Hosting;
 /// <param name="end">Tells them to end.</param>
 /// <param name="cut">Cuts the connections of those that do not.</param>
 internal sealed partial class OpenStreams(
-    WebApplication app, Task served, Func<int> count, CancellationTokenSource end, CancellationTokenSource cut, TimeProvider time, ILogger<OpenStreams> logger)
+    WebApplication app, Task served, Func<int> count, CancellationTokenSource end, CancellationTokenSource cut, TimeProvider time,
+    ILogger<OpenStreams> logger)
 {
     // For a status that is on its way to a client that reads.
     private static readonly TimeSpan ToEnd = TimeSpan.FromSeconds(1);
@@ -52,7 +53,9 @@ internal sealed partial class OpenStreams(
         cut.Dispose();
     }
 
-    [LoggerMessage(5020, LogLevel.Information, "Streams that go on here for at most {Seconds:0.#} s: {Count}; whoever calls now is served by the next process")]
+    [LoggerMessage(
+        5020, LogLevel.Information,
+        "Streams that go on here for at most {Seconds:0.#} s: {Count}; whoever calls now is served by the next process")]
     private partial void LogGoOn(int count, double seconds);
 
     [LoggerMessage(5021, LogLevel.Information, "Streams that are told to end after {Seconds:0.#} s: {Count}")]

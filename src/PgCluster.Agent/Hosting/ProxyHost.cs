@@ -17,7 +17,11 @@ internal static class ProxyHost
     {
         var config = loaded.Config;
         var pooler = config.Poolers.FirstOrDefault(p => p.Name == poolerName) ?? throw new PgClusterException(
-            Reason.PoolerNotFound, $"no pooler is named {poolerName}; the configuration has {string.Join(", ", config.Poolers.Select(p => p.Name))}") { Target = poolerName };
+            Reason.PoolerNotFound,
+            $"no pooler is named {poolerName}; the configuration has {string.Join(", ", config.Poolers.Select(p => p.Name))}")
+        {
+            Target = poolerName
+        };
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
@@ -27,7 +31,8 @@ internal static class ProxyHost
         KeptPooler[] kept = config.Nodes.All(n => n.Agent != pooler.Keeper) ? [new KeptPooler(config, pooler, time, logs)] : [];
         try
         {
-            await using var handoff = await DaemonHandoff.StartAsync(config, $"proxy-{poolerName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
+            await using var handoff = await DaemonHandoff.StartAsync(
+                config, $"proxy-{poolerName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
             while (!signals.Token.IsCancellationRequested)
             {
                 var attempt = handoff.Next;
@@ -52,11 +57,14 @@ internal static class ProxyHost
 
     /// <summary>Works until a successor asks for the work, or the token ends it.</summary>
     private static async Task RunAsync(
-        ClusterConfig config, PoolerConfig pooler, KeptPooler[] kept, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
+        ClusterConfig config, PoolerConfig pooler, KeptPooler[] kept, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt,
+        TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
         await using var server = DaemonServer.Create(kept.Length > 0 ? pooler.Keeper : null, pooler.Http, config, handoff, time);
         await using var console = KeptPooler.OpenConsole(pooler, time);
-        var report = new LeasedKey(store, StoreKeys.Proxies + pooler.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time, logs.CreateLogger<LeasedKey>());
+        var report = new LeasedKey(
+            store, StoreKeys.Proxies + pooler.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time,
+            logs.CreateLogger<LeasedKey>());
         var template = new PoolerTemplate(pooler.TemplateFile, pooler.ConfigFile, config.Postgres.Database);
         var follower = new PoolerFollower(
             pooler.Name, console, template,
@@ -67,7 +75,8 @@ internal static class ProxyHost
             Changed = report.Wake,
         };
         var watch = new TemplateWatch(
-            pooler.Name, console, template, [.. config.Nodes.Select(n => new PrimaryAddress(n.Host, n.Port))], config.Proxy.PoolerTimeout, time, logs.CreateLogger<TemplateWatch>())
+            pooler.Name, console, template, [.. config.Nodes.Select(n => new PrimaryAddress(n.Host, n.Port))], config.Proxy.PoolerTimeout,
+            time, logs.CreateLogger<TemplateWatch>())
         {
             Changed = report.Wake,
         };
@@ -76,7 +85,9 @@ internal static class ProxyHost
             time, logs.CreateLogger<PrimaryKeyStream>());
         if (kept.Length > 0)
         {
-            server.Serve(DaemonKeeper.BindService(new DaemonKeeperService(handoff)), PoolerKeeper.BindService(new PoolerKeeperService(kept)), Diagnostics.BindService(new DiagnosticsService(config, null, time)));
+            server.Serve(
+                DaemonKeeper.BindService(new DaemonKeeperService(handoff)), PoolerKeeper.BindService(new PoolerKeeperService(kept)),
+                Diagnostics.BindService(new DiagnosticsService(config, null, time)));
         }
 
         if (pooler.Http is not null)
@@ -99,7 +110,8 @@ internal static class ProxyHost
         [
             follower.RunAsync(stream.ReadAllAsync(stop.Token).AsWantedTargets(config.Etcd.PrimaryKey, CancellationToken.None), stop.Token),
             watch.RunAsync(stop.Token),
-            report.RunAsync(() => Describe(pooler.Name, follower.State, watch.Mistake ?? follower.State.Complaint), stop.Token, attempt.Asked),
+            report.RunAsync(
+                () => Describe(pooler.Name, follower.State, watch.Mistake ?? follower.State.Complaint), stop.Token, attempt.Asked),
             .. kept.Select(k => KeptPoolers.ServeAsync(k, config, store, time, logs, stop.Token, attempt.Asked)),
         ];
         try
@@ -115,5 +127,7 @@ internal static class ProxyHost
 
     private static string Describe(string pooler, PoolerFollowerState state, string? mistake) =>
         new ProxyReport(
-            pooler, state.Revision, state.Target?.Address.ToString(), state.LastError, ProductVersion.Text, state.Rehearsed, state.Objection, mistake).ToJson();
+            pooler, state.Revision, state.Target?.Address.ToString(), state.LastError, ProductVersion.Text, state.Rehearsed,
+            state.Objection, mistake)
+            .ToJson();
 }

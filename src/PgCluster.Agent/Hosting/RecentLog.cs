@@ -13,7 +13,8 @@ internal sealed class RecentLog : ILoggerProvider, ILogger
 
     public LogLine[] Read() => [.. _lines];
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    public void Log<TState>(
+        LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
         var message = formatter(state, exception) + (exception is null ? "" : ": " + exception.Message);
         _lines.Enqueue(new(TimeProvider.System.GetUtcNow(), logLevel.ToString(), ServerLogReader.WithoutSecrets(message)));

@@ -59,7 +59,9 @@ internal sealed partial class StopHandover
         }
     }
 
-    /// <summary>Tries once. Says why it is worth another try, as where nodes are stopped at the same time; null when this is over.</summary>
+    /// <summary>
+    /// Tries once. Says why it is worth another try, as where nodes are stopped at the same time; null when this is over.
+    /// </summary>
     private async Task<string?> TryAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
     {
         var handover = new NodeSuspensionOperation(_cluster, request);
@@ -82,7 +84,9 @@ internal sealed partial class StopHandover
         }
 
         // The cluster is not what it was when the plan was made: somebody else was first, or has gone.
-        return Again(report.ErrorReason is Reason.LockHeld or Reason.PlanStale or Reason.AgentUnreachable or Reason.PoolerUnreachable, report.Error ?? $"{report.Outcome}");
+        return Again(
+            report.ErrorReason is Reason.LockHeld or Reason.PlanStale or Reason.AgentUnreachable or Reason.PoolerUnreachable,
+            report.Error ?? $"{report.Outcome}");
     }
 
     private string? Again(bool worthIt, string why)
@@ -96,7 +100,10 @@ internal sealed partial class StopHandover
         return null;
     }
 
-    /// <summary>Puts the node back into service when an agent of it handed over before it stopped. Returns when that is done, or there is nothing to be done.</summary>
+    /// <summary>
+    /// Puts the node back into service when an agent of it handed over before it stopped. Returns when that is done, or there is nothing to
+    /// be done.
+    /// </summary>
     public async Task EndAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
@@ -114,7 +121,8 @@ internal sealed partial class StopHandover
             catch (PgClusterException e)
             {
                 LogNotEnded(_node, e.Message);
-                await Task.Delay(_config.Agent.KeyRetryInterval, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(_config.Agent.KeyRetryInterval, _time, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -21,7 +21,8 @@ internal sealed class PacemakerAgentService(IPacemakerAgent node) : PacemakerAge
     }
 
     public override async Task<PromoteResponse> WaitForPromotion(WaitForPromotionRequest request, ServerCallContext context) =>
-        PeerMessages.ToWire(await node.WaitForPromotionAsync(PeerMessages.FromWire(request.Operation), request.Node, context.CancellationToken));
+        PeerMessages.ToWire(
+            await node.WaitForPromotionAsync(PeerMessages.FromWire(request.Operation), request.Node, context.CancellationToken));
 
     public override async Task<ClearMoveResponse> ClearMove(ClearMoveRequest request, ServerCallContext context)
     {
@@ -38,6 +39,7 @@ internal sealed class PacemakerAgentService(IPacemakerAgent node) : PacemakerAge
     public override async Task<SettleResponse> Settle(SettleRequest request, ServerCallContext context) => new()
     {
         Done = await node.SettleAsync(
-            PeerMessages.FromWire(request.Operation), new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken),
+            PeerMessages.FromWire(request.Operation), new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort),
+            context.CancellationToken),
     };
 }

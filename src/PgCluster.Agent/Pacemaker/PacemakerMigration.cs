@@ -4,7 +4,10 @@ using PgCluster.Engine.Pacemaker;
 
 namespace PgCluster.Agent.Pacemaker;
 
-/// <summary>The move by Pacemaker, as pgsql-cluster-manager's own agent does it: to the synchronous standby there is, by a constraint that the client has removed when it has seen the address.</summary>
+/// <summary>
+/// The move by Pacemaker, as pgsql-cluster-manager's own agent does it: to the synchronous standby there is, by a constraint that the
+/// client has removed when it has seen the address.
+/// </summary>
 internal sealed class PacemakerMigration(PacemakerCommands node) : IPgcmMigration
 {
     public async Task<(string Node, string Address)> MigrateAsync(string actor, CancellationToken cancellationToken)

@@ -8,15 +8,22 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>What only this machine can say: of its certificates, its logs, and its way to the receivers. A proxy has no <paramref name="node"/>.</summary>
+/// <summary>
+/// What only this machine can say: of its certificates, its logs, and its way to the receivers. A proxy has no <paramref name="node"/>.
+/// </summary>
 internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node, TimeProvider time) : Diagnostics.DiagnosticsBase
 {
     private NodeConfig Self => node ?? throw new PgClusterException(Reason.NotSupportedHere, "this is a proxy; ask the agent of a node");
 
-    public override Task<GetCertificatesResponse> GetCertificates(GetCertificatesRequest request, ServerCallContext context) => Task.FromResult(new GetCertificatesResponse
-    {
-        Files = { CertificateFiles.Read(config).Select(f => new CertificateFile { Option = f.Option, ExpiresUnixMs = f.At.ToUnixTimeMilliseconds(), Problem = f.Problem }) },
-    });
+    public override Task<GetCertificatesResponse> GetCertificates(GetCertificatesRequest request, ServerCallContext context) =>
+        Task.FromResult(new GetCertificatesResponse
+        {
+            Files =
+            {
+                CertificateFiles.Read(config).Select(
+                    f => new CertificateFile { Option = f.Option, ExpiresUnixMs = f.At.ToUnixTimeMilliseconds(), Problem = f.Problem })
+            },
+        });
 
     // On a thread of its own: those of the pool renew the lease.
     public override Task<GetLogResponse> GetLog(GetLogRequest request, ServerCallContext context) =>
@@ -40,7 +47,8 @@ internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node,
 
     private GetLogResponse Read(GetLogRequest request)
     {
-        var (since, until) = (DateTimeOffset.FromUnixTimeMilliseconds(request.SinceUnixMs), DateTimeOffset.FromUnixTimeMilliseconds(request.UntilUnixMs));
+        var (since, until) =
+            (DateTimeOffset.FromUnixTimeMilliseconds(request.SinceUnixMs), DateTimeOffset.FromUnixTimeMilliseconds(request.UntilUnixMs));
         var answer = new GetLogResponse();
         IEnumerable<LogLine> lines;
         if (request.OfPostgres)
@@ -55,11 +63,13 @@ internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node,
             lines = recent.Where(line => line.Time >= since && line.Time <= until);
             if (recent is [var first, ..] && first.Time > since)
             {
-                answer.Notes.Add($"the agent remembers its lines from {first.Time:u} on; journalctl -u pgcluster-supervise has earlier ones");
+                answer.Notes.Add(
+                    $"the agent remembers its lines from {first.Time:u} on; journalctl -u pgcluster-supervise has earlier ones");
             }
         }
 
-        answer.Lines.Add(lines.Select(line => new LoggedLine { UnixMs = line.Time.ToUnixTimeMilliseconds(), Level = line.Level, Message = line.Message }));
+        answer.Lines.Add(lines.Select(
+            line => new LoggedLine { UnixMs = line.Time.ToUnixTimeMilliseconds(), Level = line.Level, Message = line.Message }));
         return answer;
     }
 }

@@ -5,7 +5,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>Our own failover under the client's lock. It also pauses the application hosts' poolers, which that client does not know, and leaves nothing behind.</summary>
+/// <summary>
+/// Our own failover under the client's lock. It also pauses the application hosts' poolers, which that client does not know, and leaves
+/// nothing behind.
+/// </summary>
 internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
 {
     public async Task<(string Node, string Address)> MigrateAsync(string actor, CancellationToken cancellationToken)
@@ -14,12 +17,15 @@ internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
         try
         {
             var held = PgcmAccess.OwnLock(await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken));
-            var failover = FailoverOperation.For(cluster, new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "asked for by pgcm" });
+            var failover = FailoverOperation.For(
+                cluster, new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "asked for by pgcm" });
             var plan = await failover.PlanAsync(cancellationToken);
             if (plan.Refusal is { } refusal)
             {
                 // That client looks for a synchronous standby first: that there is none comes before whatever else is wrong.
-                throw plan.Checks.Any(c => c.Status == CheckStatus.Failed && IsWithoutStandby(c.Reason)) ? WithoutStandby(refusal) : refusal;
+                throw plan.Checks.Any(c => c.Status == CheckStatus.Failed && IsWithoutStandby(c.Reason))
+                    ? WithoutStandby(refusal)
+                    : refusal;
             }
 
             var report = await failover.RunAsync(null, cancellationToken);
@@ -48,5 +54,6 @@ internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
 
     private static bool IsWithoutStandby(Reason reason) => reason is Reason.NoEligibleCandidate or Reason.TargetNotEligible;
 
-    private static RpcException WithoutStandby(PgClusterException cause) => new(new Status(StatusCode.NotFound, "failed to find sync node", cause));
+    private static RpcException WithoutStandby(PgClusterException cause) =>
+        new(new Status(StatusCode.NotFound, "failed to find sync node", cause));
 }

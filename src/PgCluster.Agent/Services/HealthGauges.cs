@@ -17,13 +17,16 @@ internal sealed class HealthGauges(HealthMonitor monitor, HealthWatch watch, Clu
 
         foreach (var node in config.Nodes)
         {
-            text.Gauge("pgcluster_node_healthy", "1 when the quorum calls the node healthy, 0 when unhealthy, -1 when too few observers speak.",
+            text.Gauge(
+                "pgcluster_node_healthy", "1 when the quorum calls the node healthy, 0 when unhealthy, -1 when too few observers speak.",
                 consensus.Of(node.Name).State switch { HealthState.Healthy => 1, HealthState.Unhealthy => 0, _ => -1 }, Of(node));
         }
 
         foreach (var node in config.Nodes)
         {
-            text.Gauge("pgcluster_node_probe_seconds", "How long the last look at the node took.", monitor.LastProbe(node.Name)?.Latency.TotalSeconds ?? 0, Of(node));
+            text.Gauge(
+                "pgcluster_node_probe_seconds", "How long the last look at the node took.",
+                monitor.LastProbe(node.Name)?.Latency.TotalSeconds ?? 0, Of(node));
         }
 
         text.Gauge("pgcluster_health_voters", "Observers that have a vote.", consensus.Voters.Count);

@@ -28,10 +28,12 @@ internal sealed class KeptPooler : IAsyncDisposable
         Config = pooler;
         _time = time;
         _console = OpenConsole(pooler, time);
-        _restart = new PgBouncerRestart(config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
+        _restart = new PgBouncerRestart(
+            config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
         _logger = logs.CreateLogger<KeptPooler>();
         Keeper = new PauseLeases(pooler.Name, _console, time, logs.CreateLogger<PauseLeases>());
-        var identity = new PoolerIdentity(config.Name, pooler.Name, pooler.Host, pooler.Port, pooler.Node.Length > 0 ? pooler.Node : null, pooler.Keeper.ToString());
+        var identity = new PoolerIdentity(
+            config.Name, pooler.Name, pooler.Host, pooler.Port, pooler.Node.Length > 0 ? pooler.Node : null, pooler.Keeper.ToString());
         _probe = new PoolerProbe(identity, _console, Keeper, config.Proxy.PoolerTimeout, time);
     }
 
@@ -39,15 +41,16 @@ internal sealed class KeptPooler : IAsyncDisposable
 
     public PauseLeases Keeper { get; }
 
-    public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time) => new(AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
+    public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time) =>
+        new(AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
 
     public Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
 
     public Task PreparePauseAsync(CancellationToken cancellationToken) => _console.PreparePauseAsync(cancellationToken);
 
     /// <summary>
-    /// Comes right before a planned pause. PgBouncer takes a login to the server that a pause cuts off for a failed one, and refuses clients
-    /// for server_login_retry after that. What is wrong with the pooler, the pause will say.
+    /// Comes right before a planned pause. PgBouncer takes a login to the server that a pause cuts off for a failed one, and refuses
+    /// clients for server_login_retry after that. What is wrong with the pooler, the pause will say.
     /// </summary>
     public async Task LetLoginsEndAsync(CancellationToken cancellationToken)
     {
@@ -89,7 +92,8 @@ internal sealed class KeptPooler : IAsyncDisposable
         }
 
         var left = await _console.KillClientsAsync(strays, cancellationToken);
-        return left.Count == 0 || await Keeper.KillAsync([.. left.Select(s => s.Database).Distinct(StringComparer.Ordinal)], cancellationToken)
+        return left.Count == 0
+            || await Keeper.KillAsync([.. left.Select(s => s.Database).Distinct(StringComparer.Ordinal)], cancellationToken)
             ? strays.Length
             : strays.Length - left.Count;
     }
@@ -99,7 +103,12 @@ internal sealed class KeptPooler : IAsyncDisposable
     {
         if (Keeper.Status.Lease is { } lease)
         {
-            throw new PgClusterException(Reason.LockHeld, $"Pooler {Config.Name} is paused for {lease.Holder} until {lease.ExpiresAt:O}, and PgBouncer hands nothing over then.") { Target = Config.Name };
+            throw new PgClusterException(
+                Reason.LockHeld,
+                $"Pooler {Config.Name} is paused for {lease.Holder} until {lease.ExpiresAt:O}, and PgBouncer hands nothing over then.")
+                {
+                    Target = Config.Name
+                };
         }
 
         var plan = await _restart.PlanAsync(mayDrop, cancellationToken);
@@ -123,7 +132,9 @@ internal sealed class KeptPooler : IAsyncDisposable
         try
         {
             var done = await restart;
-            KeptPoolerLog.Restarted(_logger, Config.Name, done.OldPid, done.OldVersion, done.NewPid, done.NewVersion, done.ClientsKept, done.Clients, done.ElapsedMs);
+            KeptPoolerLog.Restarted(
+                _logger, Config.Name, done.OldPid, done.OldVersion, done.NewPid, done.NewVersion, done.ClientsKept, done.Clients,
+                done.ElapsedMs);
             return done;
         }
         catch (PgClusterException e) when (e.Reason is Reason.RolledBack or Reason.NeedsOperator or Reason.MissingProgram)
@@ -139,14 +150,19 @@ internal sealed class KeptPooler : IAsyncDisposable
         await _console.DisposeAsync();
     }
 
-    private static PgBouncerAddress AddressOf(PoolerConfig pooler) => new(pooler.SocketDirectory.Length > 0 ? pooler.SocketDirectory : pooler.Host, pooler.Port) { CaFile = pooler.CaFile };
+    private static PgBouncerAddress AddressOf(PoolerConfig pooler) =>
+        new(pooler.SocketDirectory.Length > 0 ? pooler.SocketDirectory : pooler.Host, pooler.Port) { CaFile = pooler.CaFile };
 }
 
 /// <summary>Log messages of restarts of poolers (2030). Ids are stable.</summary>
 internal static partial class KeptPoolerLog
 {
-    [LoggerMessage(2030, LogLevel.Information, "Pooler {Pooler} restarted under its clients: process {OldPid} ({OldVersion}) is process {NewPid} ({NewVersion}) now, with {Kept} of {Clients} clients, after {Elapsed} ms")]
-    public static partial void Restarted(ILogger logger, string pooler, int oldPid, string oldVersion, int newPid, string newVersion, int kept, int clients, double elapsed);
+    [LoggerMessage(
+        2030, LogLevel.Information,
+        "Pooler {Pooler} restarted under its clients: process {OldPid} ({OldVersion}) is process {NewPid} ({NewVersion}) now, "
+            + "with {Kept} of {Clients} clients, after {Elapsed} ms")]
+    public static partial void Restarted(
+        ILogger logger, string pooler, int oldPid, string oldVersion, int newPid, string newVersion, int kept, int clients, double elapsed);
 
     [LoggerMessage(2031, LogLevel.Error, "Pooler {Pooler} not restarted: {Error}")]
     public static partial void NotRestarted(ILogger logger, string pooler, string error);

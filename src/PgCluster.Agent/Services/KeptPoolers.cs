@@ -6,11 +6,15 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>What a keeper does for its pooler besides answering: resumes what a killed predecessor left paused, and registers it in the store with its last pause.</summary>
+/// <summary>
+/// What a keeper does for its pooler besides answering: resumes what a killed predecessor left paused, and registers it in the store with
+/// its last pause.
+/// </summary>
 internal static class KeptPoolers
 {
     /// <summary>What another process needs to go on with the pauses of these.</summary>
-    public static async Task<IReadOnlyDictionary<string, KeptPause>> GiveAwayAsync(IEnumerable<KeptPooler> poolers, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyDictionary<string, KeptPause>> GiveAwayAsync(
+        IEnumerable<KeptPooler> poolers, CancellationToken cancellationToken)
     {
         var pauses = new Dictionary<string, KeptPause>(StringComparer.Ordinal);
         foreach (var pooler in poolers)
@@ -44,7 +48,8 @@ internal static class KeptPoolers
 
     /// <summary>Works until one of the tokens ends it; see <see cref="LeasedKey.RunAsync"/>.</summary>
     public static Task ServeAsync(
-        KeptPooler pooler, ClusterConfig config, IClusterStore store, TimeProvider time, ILoggerFactory logs, CancellationToken stop, CancellationToken followed)
+        KeptPooler pooler, ClusterConfig config, IClusterStore store, TimeProvider time, ILoggerFactory logs, CancellationToken stop,
+        CancellationToken followed)
     {
         var registration = new PoolerInfo
         {
@@ -56,7 +61,8 @@ internal static class KeptPoolers
             Keeper = pooler.Config.Keeper.ToString(),
         };
         var key = new LeasedKey(
-            store, StoreKeys.Poolers + pooler.Config.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time, logs.CreateLogger<LeasedKey>());
+            store, StoreKeys.Poolers + pooler.Config.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time,
+            logs.CreateLogger<LeasedKey>());
 
         // Its last pause stands there too, so that whoever watches the store sees even one that is over at once.
         pooler.Keeper.Changed = key.Wake;

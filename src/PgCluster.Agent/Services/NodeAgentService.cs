@@ -32,14 +32,15 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
         return new();
     }
 
-    public override async Task<GetOpenTransactionsResponse> GetOpenTransactions(GetOpenTransactionsRequest request, ServerCallContext context) => new()
-    {
-        Transactions =
+    public override async Task<GetOpenTransactionsResponse> GetOpenTransactions(
+        GetOpenTransactionsRequest request, ServerCallContext context) => new()
         {
-            (await node.GetOpenTransactionsAsync(TimeSpan.FromMilliseconds(request.OlderThanMs), context.CancellationToken))
-                .Select(PeerMessages.ToWire),
-        },
-    };
+            Transactions =
+            {
+                (await node.GetOpenTransactionsAsync(TimeSpan.FromMilliseconds(request.OlderThanMs), context.CancellationToken))
+                    .Select(PeerMessages.ToWire),
+            },
+        };
 
     public override async Task<GetUnloggedTablesResponse> GetUnloggedTables(GetUnloggedTablesRequest request, ServerCallContext context)
     {
@@ -53,10 +54,12 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
         return new() { InspectionJson = JsonSerializer.Serialize(inspection, EngineJson.Default.NodeInspection) };
     }
 
-    public override async Task<TerminateSessionsResponse> TerminateSessions(TerminateSessionsRequest request, ServerCallContext context) => new()
-    {
-        Terminated = await node.TerminateSessionsAsync(PeerMessages.FromWire(request.Operation), request.Pids, context.CancellationToken),
-    };
+    public override async Task<TerminateSessionsResponse> TerminateSessions(TerminateSessionsRequest request, ServerCallContext context) =>
+        new()
+        {
+            Terminated = await node.TerminateSessionsAsync(
+                PeerMessages.FromWire(request.Operation), request.Pids, context.CancellationToken),
+        };
 
     public override async Task<CheckpointResponse> Checkpoint(CheckpointRequest request, ServerCallContext context)
     {
@@ -67,7 +70,8 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
     public override async Task<StopPrimaryResponse> StopPrimary(StopPrimaryRequest request, ServerCallContext context)
     {
         var shutdown = await Controlling().StopPrimaryAsync(
-            PeerMessages.FromWire(request.Operation), request.Target, TimeSpan.FromMilliseconds(request.ExpiryMs), context.CancellationToken);
+            PeerMessages.FromWire(request.Operation), request.Target, TimeSpan.FromMilliseconds(request.ExpiryMs),
+            context.CancellationToken);
         return new() { Clean = shutdown.Clean, CheckpointLsn = shutdown.CheckpointLsn.Value, Timeline = shutdown.Timeline };
     }
 
@@ -99,13 +103,15 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
 
     public override async Task<SurveyResponse> Survey(SurveyRequest request, ServerCallContext context) => new()
     {
-        SurveyJson = (await Controlling().SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken)).ToJson(),
+        SurveyJson = (await Controlling().SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken))
+            .ToJson(),
     };
 
     public override async Task<AdoptResponse> Adopt(AdoptRequest request, ServerCallContext context)
     {
         await Controlling().AdoptAsync(
-            PeerMessages.FromWire(request.Operation), request.SystemIdentifier, PeerMessages.FromWire(request.Upstream), context.CancellationToken);
+            PeerMessages.FromWire(request.Operation), request.SystemIdentifier, PeerMessages.FromWire(request.Upstream),
+            context.CancellationToken);
         return new();
     }
 
@@ -158,7 +164,14 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
     public override async Task<AdjustRolesResponse> AdjustRoles(AdjustRolesRequest request, ServerCallContext context) => new()
     {
         PlanJson = RolePlanJson.ToJson(await Controlling().AdjustRolesAsync(
-            new RoleAdjustmentRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor, Certificate = CallerAccess.NamesOf(context)?[0] },
+            new RoleAdjustmentRequest
+            {
+                MaxSteps = request.MaxSteps,
+                PlanOnly = request.PlanOnly,
+                Why = request.Why,
+                Actor = request.Actor,
+                Certificate = CallerAccess.NamesOf(context)?[0]
+            },
             context.CancellationToken)),
     };
 

@@ -38,7 +38,10 @@ internal sealed class NodeEndpoints(
         });
     }
 
-    /// <summary>First 48 bits of the file's MD5, little-endian: fits a double without loss, and tells machines whose configurations differ. As pgcm's gauge.</summary>
+    /// <summary>
+    /// First 48 bits of the file's MD5, little-endian: fits a double without loss, and tells machines whose configurations differ. As
+    /// pgcm's gauge.
+    /// </summary>
     internal static double HashOf(string? file)
     {
         if (file is null)
@@ -58,33 +61,43 @@ internal sealed class NodeEndpoints(
         return value;
     }
 
-    /// <summary>Answers by the server's state; where the path has a parameter for it, also by its lag: every limit given has to hold.</summary>
-    private void Answer(IEndpointRouteBuilder routes, string path, Func<PostgresStatus, bool> yes, string? lag = null) => routes.MapMethods(path, Methods, async context =>
-    {
-        var asked = lag is null ? [] : context.Request.Query[lag].Select(text => (Text: text ?? "", Limit: LagLimit.TryParse(text ?? ""))).ToArray();
-        if (asked.FirstOrDefault(a => a.Limit is null).Text is { } bad)
+    /// <summary>
+    /// Answers by the server's state; where the path has a parameter for it, also by its lag: every limit given has to hold.
+    /// </summary>
+    private void Answer(IEndpointRouteBuilder routes, string path, Func<PostgresStatus, bool> yes, string? lag = null) =>
+        routes.MapMethods(path, Methods, async context =>
         {
-            context.Response.StatusCode = StatusCodes.Status400BadRequest;
-            context.Response.ContentType = "text/plain; charset=utf-8";
-            await context.Response.WriteAsync($"{lag}={bad} is no limit; expected {LagLimit.Expected}\n", context.RequestAborted);
-            return;
-        }
+            var asked = lag is null
+                ? []
+                : context.Request.Query[lag].Select(text => (Text: text ?? "", Limit: LagLimit.TryParse(text ?? ""))).ToArray();
+            if (asked.FirstOrDefault(a => a.Limit is null).Text is { } bad)
+            {
+                context.Response.StatusCode = StatusCodes.Status400BadRequest;
+                context.Response.ContentType = "text/plain; charset=utf-8";
+                await context.Response.WriteAsync($"{lag}={bad} is no limit; expected {LagLimit.Expected}\n", context.RequestAborted);
+                return;
+            }
 
-        var report = Report;
-        var holds = report?.Postgres is { } status && yes(status) && asked.All(a => a.Limit!.Holds(status, End));
-        context.Response.StatusCode = holds ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-        context.Response.ContentType = "application/json";
-        await context.Response.WriteAsync(report?.ToJson() ?? "{}", context.RequestAborted);
-    });
+            var report = Report;
+            var holds = report?.Postgres is { } status && yes(status) && asked.All(a => a.Limit!.Holds(status, End));
+            context.Response.StatusCode = holds ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+            context.Response.ContentType = "application/json";
+            await context.Response.WriteAsync(report?.ToJson() ?? "{}", context.RequestAborted);
+        });
 
     private string Metrics()
     {
         var text = new PrometheusText(PrometheusText.Label("cluster", cluster) + "," + PrometheusText.Label("node", name));
         var status = Report?.Postgres;
         var standby = status?.Role == NodeRole.Standby ? status : null;
-        text.Gauge("pgcluster_postgres_running", "1 when PostgreSQL accepts connections.", status?.State is NodeState.Running or NodeState.NotStreaming ? 1 : 0);
-        text.Gauge("pgcluster_primary", "1 when this node runs as the primary.", status is { Role: NodeRole.Primary, State: NodeState.Running } ? 1 : 0);
-        text.Gauge("pgcluster_streaming", "1 when this standby streams.", status is { Role: NodeRole.Standby, State: NodeState.Running } ? 1 : 0);
+        text.Gauge(
+            "pgcluster_postgres_running", "1 when PostgreSQL accepts connections.",
+            status?.State is NodeState.Running or NodeState.NotStreaming ? 1 : 0);
+        text.Gauge(
+            "pgcluster_primary", "1 when this node runs as the primary.",
+            status is { Role: NodeRole.Primary, State: NodeState.Running } ? 1 : 0);
+        text.Gauge(
+            "pgcluster_streaming", "1 when this standby streams.", status is { Role: NodeRole.Standby, State: NodeState.Running } ? 1 : 0);
         text.Gauge("pgcluster_timeline", "Timeline of the latest record.", status?.Timeline ?? 0);
         text.Gauge("pgcluster_lsn_bytes", "Write position of a primary, receive position of a standby, in bytes.", status?.Lsn?.Value ?? 0);
         text.Gauge("pgcluster_replay_lsn_bytes", "Replay position of a standby, in bytes.", status?.ReplayLsn?.Value ?? 0);

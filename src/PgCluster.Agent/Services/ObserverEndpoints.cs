@@ -21,7 +21,9 @@ internal sealed class ObserverEndpoints(HealthMonitor monitor, HealthGauges gaug
         routes.MapMethods("/metrics", Methods, async context =>
         {
             var text = new PrometheusText(PrometheusText.Label("cluster", config.Name) + "," + PrometheusText.Label("observer", name));
-            text.Gauge("pgcluster_observer_speaks", "1 while what this observer sees is in etcd, not older than health.failover_timeout.", Speaks ? 1 : 0);
+            text.Gauge(
+                "pgcluster_observer_speaks", "1 while what this observer sees is in etcd, not older than health.failover_timeout.",
+                Speaks ? 1 : 0);
             gauges.AddTo(text);
             context.Response.ContentType = PrometheusText.ContentType;
             await context.Response.WriteAsync(text.ToString(), context.RequestAborted);

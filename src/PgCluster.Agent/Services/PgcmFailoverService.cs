@@ -7,10 +7,11 @@ using PgCluster.Protos.Pgcm;
 namespace PgCluster.Agent.Services;
 
 /// <summary>
-/// pgsql-cluster-manager's own service, so that an existing <c>pgcm failover</c> drives a cluster of ours: its client takes the lock in etcd, pauses the
-/// nodes' poolers, asks one agent to migrate, waits for the key, asks one to unmigrate, and resumes.
+/// pgsql-cluster-manager's own service, so that an existing <c>pgcm failover</c> drives a cluster of ours: its client takes the lock in
+/// etcd, pauses the nodes' poolers, asks one agent to migrate, waits for the key, asks one to unmigrate, and resumes.
 /// </summary>
-internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPgcmMigration migration, TimeProvider time) : Failover.FailoverBase
+internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPgcmMigration migration, TimeProvider time)
+    : Failover.FailoverBase
 {
     // One pause for all of that client's calls: it has no token of its own to tell us.
     private const string LeaseId = "pgcm";
@@ -39,7 +40,11 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
             throw new RpcException(new Status(StatusCode.Unknown, $"failed to pause pgbouncer: {e.Message}", e));
         }
 
-        return new PauseResponse { CreatedAt = Timestamp.FromDateTimeOffset(created), ExpiresAt = Timestamp.FromDateTimeOffset(created + expiry) };
+        return new PauseResponse
+        {
+            CreatedAt = Timestamp.FromDateTimeOffset(created),
+            ExpiresAt = Timestamp.FromDateTimeOffset(created + expiry)
+        };
     }
 
     public override async Task<ResumeResponse> resume(Protos.Pgcm.Empty request, ServerCallContext context)
@@ -73,7 +78,10 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
     private Timestamp Now() => Timestamp.FromDateTimeOffset(time.GetUtcNow());
 }
 
-/// <summary>What moves the primary for pgsql-cluster-manager's client, which holds the lock in etcd and pauses the nodes' poolers itself. Errors are <see cref="RpcException"/> with its words.</summary>
+/// <summary>
+/// What moves the primary for pgsql-cluster-manager's client, which holds the lock in etcd and pauses the nodes' poolers itself. Errors are
+/// <see cref="RpcException"/> with its words.
+/// </summary>
 internal interface IPgcmMigration
 {
     /// <summary>Moves the primary, or begins to: the client waits for the address in etcd.</summary>

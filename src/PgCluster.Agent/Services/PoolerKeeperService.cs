@@ -58,9 +58,11 @@ internal sealed class PoolerKeeperService(IReadOnlyList<KeptPooler> poolers) : P
 
     public override async Task<RestartPoolerResponse> RestartPooler(RestartPoolerRequest request, ServerCallContext context) => new()
     {
-        RestartJson = PoolerRestartJson.ToJson(await Find(request.Pooler).RestartAsync(request.MayDrop, request.PlanOnly, context.CancellationToken)),
+        RestartJson = PoolerRestartJson.ToJson(
+            await Find(request.Pooler).RestartAsync(request.MayDrop, request.PlanOnly, context.CancellationToken)),
     };
 
     private KeptPooler Find(string name) => poolers.FirstOrDefault(p => p.Config.Name == name) ?? throw new PgClusterException(
-        Reason.PoolerNotFound, $"no pooler {name} is kept here; there are {string.Join(", ", poolers.Select(p => p.Config.Name))}") { Target = name };
+        Reason.PoolerNotFound,
+        $"no pooler {name} is kept here; there are {string.Join(", ", poolers.Select(p => p.Config.Name))}") { Target = name };
 }

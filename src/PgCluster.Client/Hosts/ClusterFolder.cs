@@ -31,7 +31,9 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
 
     /// <summary>The SHA-256 of the cluster's CA; null before it exists.</summary>
     public string? Authority =>
-        In(Authorities[0].Authority, "ca.pem") is var file && File.Exists(file) ? Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file))) : null;
+        In(Authorities[0].Authority, "ca.pem") is var file && File.Exists(file)
+            ? Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file)))
+            : null;
 
     private string TargetsFile => In("ssh-targets");
 
@@ -39,15 +41,19 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
 
     public void Create(ClusterBlueprint blueprint, IEnumerable<SshTarget> targets)
     {
-        _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, Private | UnixFileMode.UserExecute);
-        WriteIfMissing(PasswordFile, string.Concat(blueprint.Roles.Select(role => $"*:*:*:{role}:{RandomNumberGenerator.GetHexString(32)}\n")));
+        _ = OperatingSystem.IsWindows()
+            ? Directory.CreateDirectory(path)
+            : Directory.CreateDirectory(path, Private | UnixFileMode.UserExecute);
+        WriteIfMissing(
+            PasswordFile, string.Concat(blueprint.Roles.Select(role => $"*:*:*:{role}:{RandomNumberGenerator.GetHexString(32)}\n")));
         WriteIfMissing(ConfigFile, blueprint.ToToml());
         Remember(targets);
         IssueCertificates();
         foreach (var (authority, use) in Authorities)
         {
             Directory.CreateDirectory(In(use));
-            Array.ForEach(CertificateFiles, file => WriteIfMissing(In(use, file), File.ReadAllText(In(authority, ClusterBlueprint.Operator, file))));
+            Array.ForEach(
+                CertificateFiles, file => WriteIfMissing(In(use, file), File.ReadAllText(In(authority, ClusterBlueprint.Operator, file))));
         }
     }
 
@@ -67,12 +73,14 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
 
     public string PasswordOf(string role) =>
         Core.Postgres.PasswordFile.Logins(File.ReadLines(PasswordFile)).FirstOrDefault(login => login.User == role).Password
-        ?? throw new PgClusterException(Reason.InvalidConfiguration, $"{PasswordFile} has no password for {role}; add a line *:*:*:{role}:PASSWORD");
+        ?? throw new PgClusterException(
+            Reason.InvalidConfiguration, $"{PasswordFile} has no password for {role}; add a line *:*:*:{role}:PASSWORD");
 
     /// <summary>The content of a node's /etc/pgcluster. The cluster's CA is first: a later run recognizes the host by it.</summary>
     public IEnumerable<(string Name, string Content, bool IsSecret)> FilesOf(string node) =>
     [
-        .. Authorities.SelectMany(a => CertificateFiles.Select(file => ($"{a.Use}/{file}", Read(In(a.Authority, node, file)), file == "host.key"))),
+        .. Authorities.SelectMany(
+            a => CertificateFiles.Select(file => ($"{a.Use}/{file}", Read(In(a.Authority, node, file)), file == "host.key"))),
         ("pgpass", Read(PasswordFile).ReplaceLineEndings("\n"), true),
         ("cluster.toml", Read(ConfigFile), false),
     ];

@@ -24,12 +24,15 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
 
     /// <summary>The application's libpq URI on this machine, after the run. The roles of an adopted cluster are not known here.</summary>
     public string ConnectionString => ClientConnectionString.Build(
-        ClientDriver.Libpq, Folder.LoadConfig(), new ClientLogin(request.Database, request.Adopt ? null : ClusterBlueprint.ApplicationRole, Folder.CaFile))
+        ClientDriver.Libpq, Folder.LoadConfig(),
+        new ClientLogin(request.Database, request.Adopt ? null : ClusterBlueprint.ApplicationRole, Folder.CaFile))
         + (request.Adopt ? "" : "&passfile=" + string.Join('/', PasswordFile.Split('/').Select(Uri.EscapeDataString)));
 
     private string[] Names => [.. _hosts.Select(host => host.Name)];
 
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, <see cref="Reason.MissingProgram"/> without ssh.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.MissingProgram"/> without ssh.
+    /// </exception>
     public async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         request.Verify();
@@ -38,7 +41,8 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
             HostTexts.EtcdDataDirectory(request.Name), "/etc/pgbouncer/pgbouncer.ini.template",
             .. request.Adopt ? (string[])[] : [ClusterBlueprint.DataDirectoryOf(request.Name)],
         ];
-        _hosts = await Task.WhenAll(request.Nodes.Select(SshTarget.Parse).ToList().Select(target => SurveyAsync(target, paths, cancellationToken)));
+        _hosts = await Task.WhenAll(
+            request.Nodes.Select(SshTarget.Parse).ToList().Select(target => SurveyAsync(target, paths, cancellationToken)));
         var kind = request.Adopt ? OperationKinds.AdoptHosts : OperationKinds.CreateHosts;
         return MakePlan(new OperationPlan { Kind = kind, Cluster = request.Name, Checks = [.. Check()] }, AddSteps);
     }
@@ -76,10 +80,14 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
 
     private IEnumerable<PreflightCheck> CheckFolder()
     {
-        if (Folder.HasConfig && Folder.LoadConfig() is var known && !(known.Name == request.Name && known.Postgres.Database == request.Database
-            && known.Postgres.BinDirectory.EndsWith(ClusterBlueprint.BinDirectoryOf(_blueprint.PostgresVersion), StringComparison.Ordinal)
-            && known.Postgres.AllowFrom.SequenceEqual(request.AllowFrom) && (known.Postgres.User == ClusterBlueprint.AgentRole) == request.Adopt
-            && known.Nodes.Select(node => (node.Name, node.Host)).SequenceEqual(_blueprint.Nodes.Select(node => (node.Name, node.Address)))))
+        if (Folder.HasConfig && Folder.LoadConfig() is var known
+            && !(known.Name == request.Name && known.Postgres.Database == request.Database
+                && known.Postgres.BinDirectory.EndsWith(
+                    ClusterBlueprint.BinDirectoryOf(_blueprint.PostgresVersion), StringComparison.Ordinal)
+                && known.Postgres.AllowFrom.SequenceEqual(request.AllowFrom)
+                && (known.Postgres.User == ClusterBlueprint.AgentRole) == request.Adopt
+                && known.Nodes.Select(node => (node.Name, node.Host))
+                    .SequenceEqual(_blueprint.Nodes.Select(node => (node.Name, node.Address)))))
         {
             yield return new("SameCluster", CheckStatus.Failed, $"{Folder.ConfigFile} describes another cluster than these arguments",
                 "repeat the arguments of the first run, or choose another folder with -Path", Reason.InvalidArgument);
@@ -104,12 +112,15 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
             Folder.Create(_blueprint, _hosts.Select(host => host.Target));
             return Task.FromResult("");
         });
-        HostStep("install", string.Create(CultureInfo.InvariantCulture, $"install PostgreSQL {_blueprint.PostgresVersion}, PgBouncer, etcd and PgCluster"),
+        HostStep("install",
+            string.Create(CultureInfo.InvariantCulture, $"install PostgreSQL {_blueprint.PostgresVersion}, PgBouncer, etcd and PgCluster"),
             InstallTimeout, (host, token) => InstallAsync(host, NeedsOf(host), token));
         HostStep("files", "copy the configuration, certificates and passwords to /etc/pgcluster", StepTimeout, CopyFilesAsync);
         if (request.Adopt)
         {
-            HostStep("access", $"create the superuser {ClusterBlueprint.AgentRole}, and admit agents and poolers in pg_hba.conf", StepTimeout, AdmitAsync);
+            HostStep(
+                "access", $"create the superuser {ClusterBlueprint.AgentRole}, and admit agents and poolers in pg_hba.conf", StepTimeout,
+                AdmitAsync);
         }
 
         HostStep("services", "configure and start etcd, PgBouncer and the agent (pgcluster host setup)", StepTimeout,
@@ -188,7 +199,8 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
         return Warnings.Count == 0 ? "no warning" : $"warnings: {string.Join(", ", Warnings.Select(check => check.Name))}";
     }
 
-    private async Task<string> ConnectedAsync(Func<ClusterConnection, CancellationToken, Task<string>> action, CancellationToken cancellationToken)
+    private async Task<string> ConnectedAsync(
+        Func<ClusterConnection, CancellationToken, Task<string>> action, CancellationToken cancellationToken)
     {
         await using var cluster = ClusterConnection.Open(Folder.ConfigFile);
         return await action(cluster, cancellationToken);

@@ -6,7 +6,8 @@ namespace PgCluster.Client.Hosts;
 /// <summary>The arguments of <c>New-PgCluster</c>.</summary>
 /// <param name="Nodes">Each as <see cref="SshTarget"/> reads it.</param>
 /// <param name="Folder">The workstation's folder for the cluster's files.</param>
-internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> Nodes, IReadOnlyList<string> AllowFrom, string Database, string Folder)
+internal sealed record ClusterSetupRequest(
+    string Name, IReadOnlyList<string> Nodes, IReadOnlyList<string> AllowFrom, string Database, string Folder)
 {
     public required IReadOnlyList<string> Packages { get; init; }
 
@@ -26,7 +27,8 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
             : AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong
                 ? $"'{wrong}' is not an address or a network; expected, for example, 10.0.0.0/24"
             : Nodes.Count < 3
-                ? $"the cluster has {Nodes.Count} hosts, and etcd needs three to survive the loss of one; add hosts, or set the cluster up by hand"
+                ? $"the cluster has {Nodes.Count} hosts, and etcd needs three to survive the loss of one; "
+                    + $"add hosts, or set the cluster up by hand"
             : null;
         if (error is not null)
         {

@@ -4,7 +4,9 @@ using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client.Hosts;
 
-/// <summary>An operation that sets hosts up over ssh. No step is undone: every step can be repeated, so a second run continues the first.</summary>
+/// <summary>
+/// An operation that sets hosts up over ssh. No step is undone: every step can be repeated, so a second run continues the first.
+/// </summary>
 /// <param name="packages">The .deb files of pgcluster that may be installed, each named NAME_VERSION_ARCHITECTURE.deb.</param>
 internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string> packages, string why, string actor, TimeProvider time)
     : Operation(time, TimeSpan.Zero, why, actor)
@@ -44,7 +46,8 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
     }
 
     protected Task CopyFilesAsync(HostSurvey host, CancellationToken cancellationToken) => Ssh(host.Target).RunAsync(
-        string.Concat(folder.FilesOf(host.Name).Select(file => HostScripts.WriteFile("/etc/pgcluster/" + file.Name, file.Content, file.IsSecret))),
+        string.Concat(
+            folder.FilesOf(host.Name).Select(file => HostScripts.WriteFile("/etc/pgcluster/" + file.Name, file.Content, file.IsSecret))),
         cancellationToken);
 
     /// <summary>Repeats an attempt until it has no obstacle. After <paramref name="patience"/>, the last obstacle is the error.</summary>

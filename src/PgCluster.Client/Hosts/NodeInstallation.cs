@@ -5,7 +5,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Client.Hosts;
 
-/// <summary>Takes a new host to a standby of a cluster that <c>New-PgCluster</c> has set up. The host gets no pooler and no member of etcd.</summary>
+/// <summary>
+/// Takes a new host to a standby of a cluster that <c>New-PgCluster</c> has set up. The host gets no pooler and no member of etcd.
+/// </summary>
 /// <param name="request">Its host is the ssh destination, and an empty data directory stands for the primary's.</param>
 internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest request, IReadOnlyList<string> packages, TimeProvider time)
     : HostOperation(new ClusterFolder(Path.GetDirectoryName(cluster.ConfigFile) ?? "", time), packages, request.Why, request.Actor, time)
@@ -19,7 +21,8 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
 
     private AddNodeRequest Membership => request with
     {
-        Host = _node.Address, Port = _node.Port, DataDirectory = _node.DataDirectory, Agent = $"{_node.Agent}", Http = $"{_node.Http}", Wait = false,
+        Host = _node.Address, Port = _node.Port, DataDirectory = _node.DataDirectory, Agent = $"{_node.Agent}", Http = $"{_node.Http}",
+        Wait = false,
     };
 
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, or why the cluster cannot be read.</exception>
@@ -28,11 +31,13 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         if (cluster.ConfigFile != Folder.ConfigFile || !Folder.HasAuthorities)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, "-Install needs the cluster's CAs; connect with the cluster.toml in the folder that New-PgCluster has created");
+                Reason.InvalidArgument,
+                "-Install needs the cluster's CAs; connect with the cluster.toml in the folder that New-PgCluster has created");
         }
 
         var checks = await CheckAsync(SshTarget.Parse($"{request.Name}={request.Host}"), cancellationToken);
-        return MakePlan(new OperationPlan { Kind = OperationKinds.AddHost, Cluster = cluster.Name, Node = request.Name, Checks = checks }, AddSteps);
+        return MakePlan(
+            new OperationPlan { Kind = OperationKinds.AddHost, Cluster = cluster.Name, Node = request.Name, Checks = checks }, AddSteps);
     }
 
     private async Task<List<PreflightCheck>> CheckAsync(SshTarget target, CancellationToken cancellationToken)
@@ -67,7 +72,8 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         checks.AddRange(HostChecks.Run(_host, _needs));
         if (data != server.DataDirectory && _node.ConfigFile is not null)
         {
-            checks.Add(new("SameLayout", CheckStatus.Failed, $"the host gets a copy of {_node.ConfigFile}, which names {server.DataDirectory}",
+            checks.Add(new(
+                "SameLayout", CheckStatus.Failed, $"the host gets a copy of {_node.ConfigFile}, which names {server.DataDirectory}",
                 "omit -DataDirectory", Reason.InvalidArgument));
         }
 
@@ -79,11 +85,16 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
     {
         string[] host = [request.Name];
         string[] members = [.. _members.Select(member => member.Name)];
-        Add("install", string.Create(CultureInfo.InvariantCulture, $"install PostgreSQL {_needs.PostgresVersion} and PgCluster"), host, InstallTimeout,
+        Add("install", string.Create(CultureInfo.InvariantCulture, $"install PostgreSQL {_needs.PostgresVersion} and PgCluster"), host,
+            InstallTimeout,
             token => InstallAsync(_host, _needs, token));
-        Add("access", $"admit {_node.Address} in pg_hba.conf", members, StepTimeout, token => AtOnce.EachAsync(members, name => AdmitAsync(name, token)));
+        Add(
+            "access", $"admit {_node.Address} in pg_hba.conf", members, StepTimeout,
+            token => AtOnce.EachAsync(members, name => AdmitAsync(name, token)));
         Add("member", $"make {request.Name} a member", _isMember ? [] : host, StepTimeout, JoinAsync);
-        Add("files", $"add {request.Name} to {Folder.ConfigFile}, and copy the configuration, certificates and passwords", host, StepTimeout, CopyAsync);
+        Add(
+            "files", $"add {request.Name} to {Folder.ConfigFile}, and copy the configuration, certificates and passwords", host,
+            StepTimeout, CopyAsync);
         Add("services", "start the agent (pgcluster host setup)", host, StepTimeout,
             token => Ssh(_host.Target).RunAsync(HostScripts.Setup(request.Name), token));
         Add("stream", $"wait until {request.Name} has a base backup and streams", request.Wait ? host : [], request.Timeout + StepTimeout,

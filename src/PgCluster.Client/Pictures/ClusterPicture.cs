@@ -4,7 +4,8 @@ using static System.FormattableString;
 namespace PgCluster.Client.Pictures;
 
 /// <summary>A cluster at one moment: a headline, what is wrong, the tree and who is next in line.</summary>
-internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<ClusterNode> Nodes, IReadOnlyList<PoolerInfo> Poolers, ElectionOutlook? Election)
+internal sealed record ClusterPicture(
+    ClusterSummary? Summary, IReadOnlyList<ClusterNode> Nodes, IReadOnlyList<PoolerInfo> Poolers, ElectionOutlook? Election)
 {
     /// <summary>Leaves out what cannot be had: the picture is wanted most while etcd is away. Not every manager holds elections.</summary>
     public static async Task<ClusterPicture> TakeAsync(ClusterConnection cluster, CancellationToken cancellationToken)
@@ -23,7 +24,9 @@ internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<Clu
         var running = Nodes.Count(n => n.State == NodeState.Running);
         var hasQuorum = Summary is { Quorum: true };
         var headline = Line.Of(name, Tone.Strong)
-            .Note(primaries switch { [] => "NO PRIMARY", [var one] => $"primary {one}", _ => "SPLIT BRAIN" }, primaries.Count == 1 ? Tone.Good : Tone.Bad)
+            .Note(
+                primaries switch { [] => "NO PRIMARY", [var one] => $"primary {one}", _ => "SPLIT BRAIN" },
+                primaries.Count == 1 ? Tone.Good : Tone.Bad)
             .Note($"nodes {running}/{Nodes.Count}", running == Nodes.Count ? Tone.Plain : Tone.Warn)
             .Note(hasQuorum ? "etcd has quorum" : "NO QUORUM in etcd", hasQuorum ? Tone.Plain : Tone.Bad);
         List<Line> lines = [headline];
@@ -48,7 +51,9 @@ internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<Clu
         lines.AddRange([new(), .. TopologyTree.Draw(Nodes, Poolers, Election?.Winner, trend)]);
         if (Election is { Suspended: false } and ({ Winner: null } or { Vouched: false }))
         {
-            lines.AddRange(new Line(), Line.Of(Election.Winner is { } winner ? $"{winner} may lack the latest commits" : $"nobody is next in line: {Election.Evidence}", Tone.Warn));
+            lines.AddRange(new Line(), Line.Of(
+                Election.Winner is { } winner ? $"{winner} may lack the latest commits" : $"nobody is next in line: {Election.Evidence}",
+                Tone.Warn));
         }
 
         return lines;

@@ -27,7 +27,8 @@ internal sealed class ClusterReport
         var nodes = report.Plan?.Nodes is not null && cluster?.Name == report.Cluster ? await cluster.GetNodesAsync(cancellationToken) : [];
 
         // After another failover the nodes no longer show what this one left.
-        var isCurrent = nodes.Any(n => TopologyTree.Writes(n) && n.Name == report.NewPrimary && (report.Timeline == 0 || n.Timeline == report.Timeline));
+        var isCurrent = nodes.Any(
+            n => TopologyTree.Writes(n) && n.Name == report.NewPrimary && (report.Timeline == 0 || n.Timeline == report.Timeline));
         _operations.Add((report, isCurrent ? nodes : null));
     }
 
@@ -57,7 +58,9 @@ internal sealed class ClusterReport
         // PowerShell makes the year 1 of a bare number.
         if (from > now || from.Year < 2000)
         {
-            throw new PgClusterException(Reason.InvalidArgument, Invariant($"there can be no history of {from:yyyy-MM}: give a month that has begun in UTC, such as {now:yyyy-MM}"));
+            throw new PgClusterException(
+                Reason.InvalidArgument,
+                Invariant($"there can be no history of {from:yyyy-MM}: give a month that has begun in UTC, such as {now:yyyy-MM}"));
         }
 
         var history = await cluster.GetHistoryAsync(cancellationToken);
@@ -69,33 +72,43 @@ internal sealed class ClusterReport
     /// <summary>The page, the worst check first; null when nothing was added that makes one.</summary>
     public string? ToHtml()
     {
-        List<Article> articles = [.. _operations.GroupBy(o => o.Report.Cluster).Select(g => OfOperations([.. g])), .. _clusters.OrderByDescending(a => a.Worst)];
+        List<Article> articles =
+            [.. _operations.GroupBy(o => o.Report.Cluster).Select(g => OfOperations([.. g])), .. _clusters.OrderByDescending(a => a.Worst)];
         if (_checks.Count > 0)
         {
             articles.Add(OfChecks("Checks", _checks, default));
         }
 
-        return articles.Count == 0 ? null : Page(articles is [var one] ? one.Title : "PgCluster report", articles.Select(a => a.Body), _time.GetUtcNow()).ToString();
+        return articles.Count == 0
+            ? null
+            : Page(articles is [var one] ? one.Title : "PgCluster report", articles.Select(a => a.Body), _time.GetUtcNow()).ToString();
     }
 
     private Article OfOperations(List<(OperationReport Report, IReadOnlyList<ClusterNode>? After)> operations)
     {
         if (operations is [var (report, after)])
         {
-            var writes = _writes.Find(w => w.Series?.StartedAt is { } began && began <= report.StartedAt && report.StartedAt <= began.AddSeconds(w.DurationSeconds));
+            var writes = _writes.Find(w =>
+                w.Series?.StartedAt is { } began && began <= report.StartedAt && report.StartedAt <= began.AddSeconds(w.DurationSeconds));
             var article = new OperationArticle(report, writes, after);
             return new(article.Title, article.Draw());
         }
 
         var history = operations.ConvertAll(o => o.Report);
         var title = $"History of {history[0].Cluster}";
-        return new(title, new HistoryArticle(history, history.Min(r => r.StartedAt), history.Max(r => r.StartedAt.AddSeconds(r.DurationSeconds).AddTicks(1))).Draw(title, isCut: false));
+        return new(
+            title,
+            new HistoryArticle(
+                history, history.Min(r => r.StartedAt), history.Max(r => r.StartedAt.AddSeconds(r.DurationSeconds).AddTicks(1)))
+                .Draw(title, isCut: false));
     }
 
     private static Article OfChecks(string title, IReadOnlyList<PreflightCheck> checks, Html topology)
     {
         var worst = checks.Max(c => c.Status);
-        var figures = Figures(Faults(Count(CheckStatus.Failed), "failed"), Faults(Count(CheckStatus.Warning), "with a warning", Tone.Warn), Figure(Count(CheckStatus.Passed), "passed"));
+        var figures = Figures(
+            Faults(Count(CheckStatus.Failed), "failed"), Faults(Count(CheckStatus.Warning), "with a warning", Tone.Warn),
+            Figure(Count(CheckStatus.Passed), "passed"));
         return new(title, Of($"{Heading(title, worst.ToString(), Words.ToneOf(worst))}{figures}{Checks(checks)}{topology}"), worst);
 
         int Count(CheckStatus status) => checks.Count(c => c.Status == status);

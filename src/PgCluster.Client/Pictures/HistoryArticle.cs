@@ -9,10 +9,12 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
 {
     private const int MostPauses = 20;
 
-    private readonly List<OperationReport> _within = [.. history.Where(r => r.StartedAt >= from && r.StartedAt < to).OrderByDescending(r => r.StartedAt)];
+    private readonly List<OperationReport> _within =
+        [.. history.Where(r => r.StartedAt >= from && r.StartedAt < to).OrderByDescending(r => r.StartedAt)];
 
     /// <summary>A handover repeats the pause of its failover, which has an entry of its own.</summary>
-    private IEnumerable<OperationReport> Pauses => _within.Where(r => r.PausedSeconds is not null && r.Steps.All(s => s.Name != StepNames.Failover));
+    private IEnumerable<OperationReport> Pauses =>
+        _within.Where(r => r.PausedSeconds is not null && r.Steps.All(s => s.Name != StepNames.Failover));
 
     public Html Draw(string title, bool isCut) => Of($"""
         <h1>{title}</h1>
@@ -29,7 +31,9 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
         {If(_within.Count > 0, $"<h2>Operations</h2><div class='wide'><table><thead><tr><th>Started<th>Kind<th>Outcome<th>Of<th>Took<th>Why<tbody>{_within.Select(Row)}</table></div>")}
         """);
 
-    private static bool MovesPrimary(OperationReport report) => report is { Kind: OperationKinds.Failover or OperationKinds.Takeover, NewPrimary: not null } && report.NewPrimary != report.OldPrimary;
+    private static bool MovesPrimary(OperationReport report) =>
+        report is { Kind: OperationKinds.Failover or OperationKinds.Takeover, NewPrimary: not null }
+        && report.NewPrimary != report.OldPrimary;
 
     private static string Day(DateTimeOffset time) => Invariant($"{time.UtcDateTime:MMM d HH:mm:ss}");
 
@@ -52,7 +56,10 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
         var chart = new Chart(first, last);
         foreach (var node in terms.GroupBy(t => t.Node!).OrderBy(g => g.Key, StringComparer.Ordinal))
         {
-            chart.Row(node.Key, Time(node.Sum(t => t.End - t.Start)), node.Select(t => chart.Bar(t.Start, t.End, t.Began is { Forced: true } ? "changing" : "primary", t.Began?.Why ?? "")), "lane");
+            chart.Row(
+                node.Key, Time(node.Sum(t => t.End - t.Start)),
+                node.Select(t => chart.Bar(t.Start, t.End, t.Began is { Forced: true } ? "changing" : "primary", t.Began?.Why ?? "")),
+                "lane");
         }
 
         var drawn = chart.Draw(at => Day(from.AddSeconds(at)), ("primary", "primary"), ("changing", "primary after an unplanned failover"));
@@ -68,7 +75,9 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
         foreach (var one in latest)
         {
             var seconds = one.PausedSeconds ?? 0;
-            chart.Row(Day(one.StartedAt), Time(seconds), [chart.Bar(0, seconds, one.Outcome == OperationOutcome.Succeeded ? "step" : "failed", $"{one.Kind} {one.Why}")]);
+            chart.Row(
+                Day(one.StartedAt), Time(seconds),
+                [chart.Bar(0, seconds, one.Outcome == OperationOutcome.Succeeded ? "step" : "failed", $"{one.Kind} {one.Why}")]);
         }
 
         return If(latest.Count > 0, $"<h2>The latest planned pauses of clients</h2>{chart.Draw(Time)}");

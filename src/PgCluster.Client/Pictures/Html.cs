@@ -10,12 +10,13 @@ internal readonly struct Html
 
     private Html(string markup) => _markup = markup;
 
-    public static Html Of(FormattableString text) => new(string.Format(CultureInfo.InvariantCulture, text.Format, [.. text.GetArguments().Select(value => value switch
-    {
-        Html or int or long or double or DateTimeOffset => value,
-        IEnumerable<Html> many => string.Concat(many),
-        _ => WebUtility.HtmlEncode(VisibleText.Of(value?.ToString() ?? "")),
-    })]));
+    public static Html Of(FormattableString text) =>
+        new(string.Format(CultureInfo.InvariantCulture, text.Format, [.. text.GetArguments().Select(value => value switch
+        {
+            Html or int or long or double or DateTimeOffset => value,
+            IEnumerable<Html> many => string.Concat(many),
+            _ => WebUtility.HtmlEncode(VisibleText.Of(value?.ToString() ?? "")),
+        })]));
 
     public static Html If(bool condition, FormattableString text) => condition ? Of(text) : default;
 
@@ -33,22 +34,26 @@ internal readonly struct Html
             """);
     }
 
-    public static Html Heading(string title, string verdict, Tone tone) => Of($"<h1>{title} <span class='badge {tone}'>{verdict}</span></h1>");
+    public static Html Heading(string title, string verdict, Tone tone) =>
+        Of($"<h1>{title} <span class='badge {tone}'>{verdict}</span></h1>");
 
-    public static Html Figure(object? value, string name, Tone tone = Tone.Plain) => If(value is not null, $"<div><b class='{tone}'>{value}</b>{name}</div>");
+    public static Html Figure(object? value, string name, Tone tone = Tone.Plain) =>
+        If(value is not null, $"<div><b class='{tone}'>{value}</b>{name}</div>");
 
     /// <summary>A figure that should be zero.</summary>
     public static Html Faults(long? count, string name, Tone tone = Tone.Bad) => Figure(count, name, count == 0 ? Tone.Good : tone);
 
     public static Html Figures(params Html[] figures) => Of($"<div class='figures'>{figures}</div>");
 
-    public static Html Lines(IEnumerable<Line> lines) => Of($"<pre>{lines.Select(line => Of($"{line.Parts.Select(p => Of($"<span class='{p.Tone}'>{p.Text}</span>"))}\n"))}</pre>");
+    public static Html Lines(IEnumerable<Line> lines) =>
+        Of($"<pre>{lines.Select(line => Of($"{line.Parts.Select(p => Of($"<span class='{p.Tone}'>{p.Text}</span>"))}\n"))}</pre>");
 
     /// <summary>The worst first, each with its remedy; those that passed are folded.</summary>
     public static Html Checks(IReadOnlyList<PreflightCheck> checks)
     {
         var passed = checks.Where(c => c.Status == CheckStatus.Passed).ToList();
-        var findings = checks.Except(passed).OrderByDescending(c => c.Status).Select(c => Finding(Words.ToneOf(c.Status), $"{c.Status}: {c.Name}", c.Evidence, c.Remedy));
+        var findings = checks.Except(passed).OrderByDescending(c => c.Status)
+            .Select(c => Finding(Words.ToneOf(c.Status), $"{c.Status}: {c.Name}", c.Evidence, c.Remedy));
         var rows = passed.Select(c => Of($"<tr><th>{c.Name}<td class='text'>{c.Evidence}"));
         var details = Of($"<details><summary>{passed.Count} of {checks.Count} checks passed</summary><table>{rows}</table></details>");
         return Of($"{findings}{If(passed.Count > 0, $"{details}")}");

@@ -51,9 +51,11 @@ internal sealed class Line
 /// <summary>What the live view and the reports say alike.</summary>
 internal static class Words
 {
-    public static Tone ToneOf(CheckStatus status) => status switch { CheckStatus.Passed => Tone.Good, CheckStatus.Warning => Tone.Warn, _ => Tone.Bad };
+    public static Tone ToneOf(CheckStatus status) =>
+        status switch { CheckStatus.Passed => Tone.Good, CheckStatus.Warning => Tone.Warn, _ => Tone.Bad };
 
-    public static Tone ToneOf(OperationOutcome outcome) => outcome switch { OperationOutcome.Succeeded => Tone.Good, OperationOutcome.RolledBack => Tone.Warn, _ => Tone.Bad };
+    public static Tone ToneOf(OperationOutcome outcome) =>
+        outcome switch { OperationOutcome.Succeeded => Tone.Good, OperationOutcome.RolledBack => Tone.Warn, _ => Tone.Bad };
 
     public static string Subject(OperationReport report) =>
         report.NewPrimary is { } next && next != report.OldPrimary ? $"{report.OldPrimary ?? "nobody"} → {next}" : report.Node ?? "";

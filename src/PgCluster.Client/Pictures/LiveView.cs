@@ -71,16 +71,20 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
             }
 
             var age = _time.GetElapsedTime(seen);
-            List<Line> below = pane.Lines is null ? [.. _events] : pane.Lines.IsCompleted ? await pane.Lines : [Line.Of("asking…", Tone.Faint)];
+            List<Line> below = pane.Lines is null ? [.. _events]
+                : pane.Lines.IsCompleted ? await pane.Lines
+                : [Line.Of("asking…", Tone.Faint)];
             screen.Show(
                 [.. picture, new(), Line.Of($"── {pane.Title} ".PadRight(screen.Width, '─'), Tone.Faint), .. below],
                 Line.Of(clock).Note(age > _interval + TimeSpan.FromSeconds(2) ? $"{(int)age.TotalSeconds} s old" : null, Tone.Warn)
                     .Note("[e]vents  [c]hecks  [h]istory  [f]ailover plan  [q]uit", Tone.Faint));
-            await Task.Delay(TimeSpan.FromMilliseconds(key is null ? 100 : 0), _time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(TimeSpan.FromMilliseconds(key is null ? 100 : 0), _time, token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    private async Task<List<Line>> LookAsync(CancellationToken token) => (await ClusterPicture.TakeAsync(cluster, token)).Draw(cluster.Name, Trend);
+    private async Task<List<Line>> LookAsync(CancellationToken token) =>
+        (await ClusterPicture.TakeAsync(cluster, token)).Draw(cluster.Name, Trend);
 
     private string Trend(ClusterNode node)
     {
@@ -107,9 +111,12 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
                 await foreach (var one in cluster.WatchAsync(token))
                 {
                     isLost = false;
-                    var isBad = one is { Kind: ClusterEventKind.LeaderLost or ClusterEventKind.Gap } or { Health: HealthState.Unhealthy } or { Outcome: not (null or OperationOutcome.Succeeded) };
-                    Tell(Line.Of(Clock(one.ObservedAt), Tone.Faint).Note(one.Evidence, isBad ? Tone.Bad : one.Outcome is null ? Tone.Plain : Tone.Good)
-                        .Note(one.DurationSeconds is { } seconds ? $"after {OperationTimeline.Time(seconds)}" : null, Tone.Info).Note(one.Why, Tone.Faint));
+                    var isBad = one is { Kind: ClusterEventKind.LeaderLost or ClusterEventKind.Gap } or { Health: HealthState.Unhealthy }
+                        or { Outcome: not (null or OperationOutcome.Succeeded) };
+                    Tell(Line.Of(Clock(one.ObservedAt), Tone.Faint)
+                        .Note(one.Evidence, isBad ? Tone.Bad : one.Outcome is null ? Tone.Plain : Tone.Good)
+                        .Note(one.DurationSeconds is { } seconds ? $"after {OperationTimeline.Time(seconds)}" : null, Tone.Info)
+                        .Note(one.Why, Tone.Faint));
                 }
             }
             catch (PgClusterException e)
@@ -132,8 +139,10 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
 
     private async Task<List<Line>> HistoryAsync(CancellationToken token) =>
     [
-        .. (await cluster.GetHistoryAsync(token)).Take(MostRows).Select(r => Line.Of(Invariant($"{r.StartedAt.ToLocalTime():yyyy-MM-dd HH:mm:ss}"), Tone.Faint)
-            .Note(r.Kind.PadRight(12)).Note(r.Outcome.ToString(), Words.ToneOf(r.Outcome)).Note(Words.Subject(r)).Note(r.Error ?? r.Why, Tone.Faint)),
+        .. (await cluster.GetHistoryAsync(token)).Take(MostRows)
+            .Select(r => Line.Of(Invariant($"{r.StartedAt.ToLocalTime():yyyy-MM-dd HH:mm:ss}"), Tone.Faint)
+                .Note(r.Kind.PadRight(12)).Note(r.Outcome.ToString(), Words.ToneOf(r.Outcome)).Note(Words.Subject(r))
+                .Note(r.Error ?? r.Why, Tone.Faint)),
     ];
 
     private async Task<List<Line>> PlanAsync(CancellationToken token)
@@ -141,7 +150,9 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
         var plan = (await cluster.PrepareAsync(new FailoverRequest(), token)).Plan;
         return
         [
-            plan.Steps.Count == 0 ? Line.Of("It would be refused.", Tone.Bad) : Line.Of($"{plan.From} → {plan.To}", Tone.Strong).Note("To run it: Invoke-PgFailover, or pgcluster failover"),
+            plan.Steps.Count == 0
+                ? Line.Of("It would be refused.", Tone.Bad)
+                : Line.Of($"{plan.From} → {plan.To}", Tone.Strong).Note("To run it: Invoke-PgFailover, or pgcluster failover"),
             .. Checks(plan.Checks.Where(c => c.Status != CheckStatus.Passed)),
             .. plan.Steps.Select(s => Line.Of(s.Name.PadRight(10), Tone.Info).Note(s.Description)),
         ];

@@ -10,7 +10,10 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
 
     private readonly OperationTimeline _timeline = new(report);
 
-    public string Title => _timeline.IsDatabaseMove ? "Database move" : $"{string.Concat(report.Kind.Select((c, at) => at == 0 ? char.ToUpperInvariant(c) : c))} of {report.Cluster}";
+    public string Title =>
+        _timeline.IsDatabaseMove
+            ? "Database move"
+            : $"{string.Concat(report.Kind.Select((c, at) => at == 0 ? char.ToUpperInvariant(c) : c))} of {report.Cluster}";
 
     public Html Draw() => Of($"""
         {Heading(Title, report.Outcome.ToString(), Words.ToneOf(report.Outcome))}
@@ -37,7 +40,8 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
         ? Of($"<div class='pair'>{Tree("Before", before)}{(after is null ? default : Tree("After", after))}</div>")
         : default;
 
-    private static Html Tree(string title, IReadOnlyList<ClusterNode> nodes) => Of($"<div><h2>{title}</h2>{Lines(TopologyTree.Draw(nodes, []))}</div>");
+    private static Html Tree(string title, IReadOnlyList<ClusterNode> nodes) =>
+        Of($"<div><h2>{title}</h2>{Lines(TopologyTree.Draw(nodes, []))}</div>");
 
     private IEnumerable<Html> Timelines()
     {
@@ -50,7 +54,8 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
         if (_timeline.Pause is var (from, to) && to - from < _timeline.Seconds / 10)
         {
             var margin = (to - from) / 4;
-            yield return Of($"<h2>The pause, enlarged</h2>{Timeline(Math.Max(0, from - margin), Math.Min(_timeline.Seconds, to + margin))}");
+            yield return Of(
+                $"<h2>The pause, enlarged</h2>{Timeline(Math.Max(0, from - margin), Math.Min(_timeline.Seconds, to + margin))}");
         }
     }
 
@@ -60,14 +65,20 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
         foreach (var step in report.Steps.Where(s => chart.Shows(s.StartedSeconds, End(s))))
         {
             var style = !step.Succeeded ? "failed" : step.Phase == StepPhase.Undo ? "undone" : "step";
-            chart.Row(Label(step), step.Succeeded ? Time(step.ElapsedSeconds) : "failed", [chart.Bar(step.StartedSeconds, End(step), style, $"{step.Node} {step.Detail}")]);
+            chart.Row(
+                Label(step), step.Succeeded ? Time(step.ElapsedSeconds) : "failed",
+                [chart.Bar(step.StartedSeconds, End(step), style, $"{step.Node} {step.Detail}")]);
         }
 
         chart.Gap();
         var lanes = RoleLanes.Of(report);
         foreach (var (name, roles) in lanes)
         {
-            chart.Row(name, "", roles.Select((one, at) => chart.Bar(one.Seconds, roles.ElementAtOrDefault(at + 1)?.Seconds ?? _timeline.Seconds, one.Role, Name(one.Role))), "lane");
+            chart.Row(
+                name, "",
+                roles.Select((one, at) =>
+                    chart.Bar(one.Seconds, roles.ElementAtOrDefault(at + 1)?.Seconds ?? _timeline.Seconds, one.Role, Name(one.Role))),
+                "lane");
         }
 
         if (writes?.Series is { } series)
@@ -97,6 +108,9 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
             .Where(c => c.Commits > 0 && chart.Shows(c.Start, c.Start + width)).ToList();
         var most = columns.Select(c => c.Commits).DefaultIfEmpty().Max();
         chart.Gap();
-        chart.Row($"commits per {Time(width)}", $"up to {most}", columns.Select(c => chart.Bar(c.Start, c.Start + (width * 0.8), "commits", $"{c.Commits} commits", (double)c.Commits / most)), "tall");
+        chart.Row(
+            $"commits per {Time(width)}", $"up to {most}",
+            columns.Select(c => chart.Bar(c.Start, c.Start + (width * 0.8), "commits", $"{c.Commits} commits", (double)c.Commits / most)),
+            "tall");
     }
 }

@@ -37,7 +37,8 @@ internal static class RoleLanes
                     break;
             }
 
-            void Change(List<RoleSince> lane, string role) => lane.AddRange([new(step.StartedSeconds, "changing"), new(OperationTimeline.End(step), step.Succeeded ? role : "unknown")]);
+            void Change(List<RoleSince> lane, string role) =>
+                lane.AddRange([new(step.StartedSeconds, "changing"), new(OperationTimeline.End(step), step.Succeeded ? role : "unknown")]);
         }
 
         if (isMove)
@@ -50,7 +51,9 @@ internal static class RoleLanes
         return
         [
             .. ((string?[])[report.OldPrimary, target, .. nodes.Select(n => n.Name)]).OfType<string>().Distinct().Select(name => (name,
-                name == report.OldPrimary ? old : name == target ? next : [new(0, nodes.Any(n => n.Name == name && n.State == NodeState.Running) ? "standby" : "unknown")])),
+                name == report.OldPrimary ? old
+                    : name == target ? next
+                    : [new(0, nodes.Any(n => n.Name == name && n.State == NodeState.Running) ? "standby" : "unknown")])),
         ];
     }
 }

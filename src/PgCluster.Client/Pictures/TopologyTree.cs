@@ -3,10 +3,13 @@ using static System.FormattableString;
 
 namespace PgCluster.Client.Pictures;
 
-/// <summary>Each standby under the node it replicates from, each pooler under the node it leads to. A second primary is a second root.</summary>
+/// <summary>
+/// Each standby under the node it replicates from, each pooler under the node it leads to. A second primary is a second root.
+/// </summary>
 internal static class TopologyTree
 {
-    public static List<Line> Draw(IReadOnlyList<ClusterNode> nodes, IReadOnlyList<PoolerInfo> poolers, string? next = null, Func<ClusterNode, string>? trend = null)
+    public static List<Line> Draw(
+        IReadOnlyList<ClusterNode> nodes, IReadOnlyList<PoolerInfo> poolers, string? next = null, Func<ClusterNode, string>? trend = null)
     {
         List<(string Branch, ClusterNode? Node, PoolerInfo? Pooler)> rows = [];
 
@@ -18,7 +21,8 @@ internal static class TopologyTree
 
         rows.AddRange([.. poolers.Except(rows.Select(r => r.Pooler)).Select(p => ("", (ClusterNode?)null, p))]);
         var names = rows.Select(r => r.Branch.Length + (r.Node?.Name ?? r.Pooler!.Name).Length).DefaultIfEmpty().Max();
-        var addresses = nodes.Select(n => Address(n.Host, n.Port)).Concat(poolers.Select(p => Address(p.Host, p.Port))).Select(a => a.Length).DefaultIfEmpty().Max();
+        var addresses = nodes.Select(n => Address(n.Host, n.Port)).Concat(poolers.Select(p => Address(p.Host, p.Port)))
+            .Select(a => a.Length).DefaultIfEmpty().Max();
         var domains = nodes.Select(n => n.FailureDomain.Length).DefaultIfEmpty().Max();
         var isSplit = nodes.Count(Writes) > 1;
         return [.. rows.Select(r => r.Node is { } node ? OfNode(r.Branch, node) : OfPooler(r.Branch, r.Pooler!))];
@@ -35,15 +39,19 @@ internal static class TopologyTree
             leading.ForEach(pooler => rows.Add((indent + (--left == 0 ? "└─ " : "├─ "), null, pooler)));
         }
 
-        Line Head(string branch, string mark, Tone tone, string name, string role, string address, string domain = "") => Line.Of(branch, Tone.Faint).Add(mark + " ", tone)
-            .Add(name.PadRight(names - branch.Length), Tone.Strong).Note(role.PadRight(9)).Note(address.PadRight(addresses), Tone.Faint).Note(domain.PadRight(domains), Tone.Faint);
+        Line Head(string branch, string mark, Tone tone, string name, string role, string address, string domain = "") =>
+            Line.Of(branch, Tone.Faint).Add(mark + " ", tone)
+                .Add(name.PadRight(names - branch.Length), Tone.Strong).Note(role.PadRight(9)).Note(address.PadRight(addresses), Tone.Faint)
+                .Note(domain.PadRight(domains), Tone.Faint);
 
         Line OfNode(string branch, ClusterNode node)
         {
             var isRival = isSplit && Writes(node);
             var isWell = node.State == NodeState.Running && !isRival;
             var role = node.SyncState == SyncState.None ? node.Role.ToString() : node.SyncState.ToString();
-            return Head(branch, isWell ? "●" : "×", isWell ? Tone.Good : Tone.Bad, node.Name, role.ToLowerInvariant(), Address(node.Host, node.Port), node.FailureDomain)
+            return Head(
+                branch, isWell ? "●" : "×", isWell ? Tone.Good : Tone.Bad, node.Name, role.ToLowerInvariant(),
+                Address(node.Host, node.Port), node.FailureDomain)
                 .Note(node.State == NodeState.Running ? null : node.State.ToString(), Tone.Bad)
                 .Note(isRival ? "SPLIT BRAIN" : null, Tone.Bad)
                 .Note(Writes(node) ? $"timeline {node.Timeline}" : node.LagBytes is { } lag ? $"lag {Size(lag),7}" : null)

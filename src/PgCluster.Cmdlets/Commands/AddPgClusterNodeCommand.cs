@@ -6,7 +6,9 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Commands;
 
 /// <summary><c>Add-PgClusterNode</c>: makes a host a standby of the cluster. Its agent makes the copy by itself.</summary>
-[Cmdlet(VerbsCommon.Add, "PgClusterNode", DefaultParameterSetName = Prepared, SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Medium)]
+[Cmdlet(
+    VerbsCommon.Add, "PgClusterNode", DefaultParameterSetName = Prepared, SupportsShouldProcess = true,
+    ConfirmImpact = ConfirmImpact.Medium)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class AddPgClusterNodeCommand : MembershipCmdlet
 {
@@ -47,7 +49,9 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
     [ValidateNotNullOrEmpty]
     public string? Http { get; set; }
 
-    /// <summary>File that takes the server's output. The default is in /var/log/postgresql on Debian, else beside the data directory.</summary>
+    /// <summary>
+    /// File that takes the server's output. The default is in /var/log/postgresql on Debian, else beside the data directory.
+    /// </summary>
     [Parameter(ParameterSetName = Prepared)]
     [ValidateNotNull]
     public string LogFile { get; set; } = "";
@@ -111,8 +115,11 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
             Why = Reason,
             Actor = Caller.Name,
         };
-        var operation = Install ? await PlanInstallationAsync(request, cancellationToken) : await Cluster.PrepareAsync(request, cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"Add {Name} to cluster '{Cluster.Name}'") { IsResumable = Install }.RunAsync(cancellationToken);
+        var operation = Install
+            ? await PlanInstallationAsync(request, cancellationToken)
+            : await Cluster.PrepareAsync(request, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Add {Name} to cluster '{Cluster.Name}'") { IsResumable = Install }
+            .RunAsync(cancellationToken);
     }
 
     private async Task<IOperation> PlanInstallationAsync(AddNodeRequest request, CancellationToken cancellationToken)

@@ -3,7 +3,9 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Complete-PgSwitchover</c>: ends the way back of a switchover that has happened. The old database goes on refusing writes.</summary>
+/// <summary>
+/// <c>Complete-PgSwitchover</c>: ends the way back of a switchover that has happened. The old database goes on refusing writes.
+/// </summary>
 [Cmdlet(VerbsLifecycle.Complete, "PgSwitchover", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(SwitchoverStatus))]
 public sealed class CompletePgSwitchoverCommand : SwitchoverCmdlet

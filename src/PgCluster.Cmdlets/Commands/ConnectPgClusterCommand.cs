@@ -47,7 +47,8 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     {
         _sessions = RunspaceSessions.Current;
         _file = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile);
-        if (ConfigFile is { } name && !File.Exists(_file) && !name.AsSpan().ContainsAny('/', '\\') && !name.EndsWith(".toml", StringComparison.OrdinalIgnoreCase))
+        if (ConfigFile is { } name && !File.Exists(_file) && !name.AsSpan().ContainsAny('/', '\\')
+            && !name.EndsWith(".toml", StringComparison.OrdinalIgnoreCase))
         {
             _file = ClusterCatalog.FileOf(name);
         }
@@ -65,13 +66,17 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
         {
             throw new PgClusterException(Reason.InvalidConfiguration, "No cluster name or configuration file was given.")
             {
-                Remedy = "Run Connect-PgCluster with a name or a file, or set PGCLUSTER_CONFIG_FILE. New-PgClusterConfig writes a file; New-PgPlayground makes a cluster to try.",
+                Remedy =
+                    "Run Connect-PgCluster with a name or a file, or set PGCLUSTER_CONFIG_FILE. New-PgClusterConfig writes a file; "
+                        + "New-PgPlayground makes a cluster to try.",
             };
         }
 
         var session = PgClusterSession.Open(_file, _overrides);
         _sessions.Add(session);
-        pipeline.Verbose($"Opened cluster '{session.Cluster}' from {session.ConfigFile ?? "the environment"}: nodes {string.Join(", ", session.Nodes)}.");
+        pipeline.Verbose(
+            $"Opened cluster '{session.Cluster}' from {session.ConfigFile ?? "the environment"}: "
+                + $"nodes {string.Join(", ", session.Nodes)}.");
         if (session is { Nodes: [], ConfigFile: { } file })
         {
             pipeline.Warning($"{file} names no nodes: add a [[nodes]] table for each PostgreSQL server.");

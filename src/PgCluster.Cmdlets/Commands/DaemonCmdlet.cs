@@ -6,9 +6,11 @@ namespace PgCluster.Commands;
 public abstract class DaemonCmdlet : ClusterCmdlet
 {
     /// <summary>
-    /// The daemons that <paramref name="names"/> match, of any state but the rehearsed; writes an error for each name without wildcard that matches none, and warns of everybody who does not tell of his machine's.
+    /// The daemons that <paramref name="names"/> match, of any state but the rehearsed; writes an error for each name without wildcard that
+    /// matches none, and warns of everybody who does not tell of his machine's.
     /// </summary>
-    private protected async Task<List<ClusterDaemon>> FindAsync(string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    private protected async Task<List<ClusterDaemon>> FindAsync(
+        string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var (all, silent) = await Cluster.GetDaemonsAsync(cancellationToken);
         foreach (var error in silent)
@@ -21,7 +23,11 @@ public abstract class DaemonCmdlet : ClusterCmdlet
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                PgCluster.Reason.InvalidArgument, $"Cluster '{Session.Cluster}' has no daemon '{name}'; {others}.") { Target = name, Remedy = "List the daemons with Get-PgDaemon." }));
+                PgCluster.Reason.InvalidArgument, $"Cluster '{Session.Cluster}' has no daemon '{name}'; {others}.")
+            {
+                Target = name,
+                Remedy = "List the daemons with Get-PgDaemon."
+            }));
         }
 
         return found;

@@ -57,10 +57,13 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
             {
                 case null:
                 case PgClusterSession or ClusterSummary or PlaygroundInfo when MyInvocation.ExpectingInput:
-                    await (Month is { } month ? _report.AddMonthAsync(Cluster, month, cancellationToken) : _report.AddCheckAsync(Cluster, cancellationToken));
+                    await (Month is { } month
+                        ? _report.AddMonthAsync(Cluster, month, cancellationToken)
+                        : _report.AddCheckAsync(Cluster, cancellationToken));
                     break;
                 case not null when Month is not null:
-                    throw new PgClusterException(Reason.InvalidArgument, "-Month reads the history itself: pipe in nothing but clusters, or leave it out.");
+                    throw new PgClusterException(
+                        Reason.InvalidArgument, "-Month reads the history itself: pipe in nothing but clusters, or leave it out.");
                 case OperationReport operation:
                     await _report.AddAsync(operation, ClusterIfConnected(), cancellationToken);
                     break;
@@ -82,7 +85,9 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
     protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var page = _report.ToHtml() ?? throw new PgClusterException(
-            Reason.InvalidArgument, "No operation, check or cluster came in. Measure-PgWriteGap needs -PassThru, Start-PgSwitchover -Wait, and Test-PgCluster -Detailed.");
+            Reason.InvalidArgument,
+            "No operation, check or cluster came in. Measure-PgWriteGap needs -PassThru, Start-PgSwitchover -Wait, "
+                + "and Test-PgCluster -Detailed.");
         if (!(await pipeline.ShouldProcessAsync($"Write the report to {_path}.", $"Write the report to {_path}?", "Export a report")).Yes)
         {
             return;
@@ -91,7 +96,8 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
         Write(() => File.WriteAllText(_path, page));
 
         // The provider's item has the PSPath that Invoke-Item and Copy-Item bind to.
-        await pipeline.WriteAsync(await pipeline.AskAsync(cmdlet => cmdlet.InvokeProvider.Item.Get([_path], force: true, literalPath: true)[0]));
+        await pipeline.WriteAsync(
+            await pipeline.AskAsync(cmdlet => cmdlet.InvokeProvider.Item.Get([_path], force: true, literalPath: true)[0]));
     }
 
     private void Write(Action write)

@@ -13,7 +13,9 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     private readonly List<PgClusterSession> _chosen = [];
     private IReadOnlyList<PgClusterSession> _open = [];
 
-    /// <summary>Names of clusters that are connected or have a file in a configuration folder, wildcards allowed. The worst comes first.</summary>
+    /// <summary>
+    /// Names of clusters that are connected or have a file in a configuration folder, wildcards allowed. The worst comes first.
+    /// </summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -35,7 +37,9 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
         _open = RunspaceSessions.Current.Open;
         if (Name is not null && (Connection is not null || ConfigFile is not null || MyInvocation.ExpectingInput))
         {
-            throw new PgClusterException(Reason.InvalidArgument, "-Name cannot be combined with -Connection, -ConfigFile or pipeline input.") { Remedy = "Give only one of them." };
+            throw new PgClusterException(
+                Reason.InvalidArgument,
+                "-Name cannot be combined with -Connection, -ConfigFile or pipeline input.") { Remedy = "Give only one of them." };
         }
     }
 
@@ -69,27 +73,33 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var answers = new ClusterSummary?[_chosen.Count];
-        var asking = Parallel.ForAsync(0, answers.Length, new ParallelOptions { MaxDegreeOfParallelism = ThrottleLimit, CancellationToken = cancellationToken }, async (i, token) =>
-        {
-            var session = _chosen[i];
-            pipeline.Verbose($"Asking etcd and the agents of cluster '{session.Cluster}'.");
-            try
+        var asking = Parallel.ForAsync(
+            0, answers.Length, new ParallelOptions { MaxDegreeOfParallelism = ThrottleLimit, CancellationToken = cancellationToken },
+            async (i, token) =>
             {
-                answers[i] = await session.Use().GetClusterAsync(token);
-            }
-            catch (PgClusterException e) when (Name is not null || answers.Length > 1)
-            {
-                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(e.Reason, $"Cluster '{session.Cluster}': {e.Message}", e) { Target = session.Cluster }));
-            }
-        });
+                var session = _chosen[i];
+                pipeline.Verbose($"Asking etcd and the agents of cluster '{session.Cluster}'.");
+                try
+                {
+                    answers[i] = await session.Use().GetClusterAsync(token);
+                }
+                catch (PgClusterException e) when (Name is not null || answers.Length > 1)
+                {
+                    await pipeline.WriteErrorAsync(ErrorTable.ToRecord(
+                        new PgClusterException(e.Reason, $"Cluster '{session.Cluster}': {e.Message}", e) { Target = session.Cluster }));
+                }
+            });
         while (await Task.WhenAny(asking, Task.Delay(TimeSpan.FromSeconds(1), CancellationToken.None)) != asking)
         {
-            pipeline.Progress(new ProgressRecord(ActivityId, "Asking etcd and the agents", $"Waiting for {string.Join(", ", _chosen.Where((_, i) => answers[i] is null))}"));
+            pipeline.Progress(new ProgressRecord(
+                ActivityId, "Asking etcd and the agents", $"Waiting for {string.Join(", ", _chosen.Where((_, i) => answers[i] is null))}"));
         }
 
         await asking;
         var found = answers.OfType<ClusterSummary>();
-        foreach (var cluster in Name is null ? found : found.OrderByDescending(Trouble).ThenBy(c => c.Name, StringComparer.OrdinalIgnoreCase))
+        foreach (var cluster in Name is null
+            ? found
+            : found.OrderByDescending(Trouble).ThenBy(c => c.Name, StringComparer.OrdinalIgnoreCase))
         {
             await pipeline.WriteAsync(cluster);
         }
@@ -98,7 +108,9 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     private static (bool, bool, int, bool, bool, int) Trouble(ClusterSummary c) =>
         (c.Primary is null, !c.Quorum, c.Nodes - c.NodesRunning, c.PoolersPaused > 0, c.Suspension is not null, c.SuspendedNodes.Count);
 
-    /// <summary>How to get a session of each cluster that a name means. An open one goes first: it may have options that its file lacks.</summary>
+    /// <summary>
+    /// How to get a session of each cluster that a name means. An open one goes first: it may have options that its file lacks.
+    /// </summary>
     private IEnumerable<Func<PgClusterSession>> Matches(string name)
     {
         var pattern = new WildcardPattern(name, WildcardOptions.IgnoreCase | WildcardOptions.CultureInvariant);

@@ -48,7 +48,8 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
         foreach (var id in missing)
         {
             await pipeline.WriteErrorAsync(
-                ErrorTable.Own(ErrorTable.OperationNotFound, $"The history of cluster '{Session.Cluster}' has no operation '{id}'.", id).Record);
+                ErrorTable.Own(
+                    ErrorTable.OperationNotFound, $"The history of cluster '{Session.Cluster}' has no operation '{id}'.", id).Record);
         }
     }
 }

@@ -32,7 +32,8 @@ public sealed class GetPgClusterSessionCommand : AsyncPgCmdlet
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.Own(
-                ErrorTable.NotConnected with { RecommendedAction = "Run Connect-PgCluster first." }, $"No cluster '{name}' is connected in this runspace.", name).Record);
+                ErrorTable.NotConnected with { RecommendedAction = "Run Connect-PgCluster first." },
+                $"No cluster '{name}' is connected in this runspace.", name).Record);
         }
     }
 }

@@ -3,7 +3,9 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgNodeHealth</c>: each node's health as seen from here, as the observers agree, and as an administrator decided.</summary>
+/// <summary>
+/// <c>Get-PgNodeHealth</c>: each node's health as seen from here, as the observers agree, and as an administrator decided.
+/// </summary>
 [Cmdlet(VerbsCommon.Get, "PgNodeHealth")]
 [OutputType(typeof(NodeHealth))]
 public sealed class GetPgNodeHealthCommand : ClusterCmdlet

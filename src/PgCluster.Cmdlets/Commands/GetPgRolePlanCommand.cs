@@ -94,12 +94,15 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
                 break;
             case string text:
                 throw new PgClusterException(
-                    Reason.InvalidArgument, $"'{(text.Length > 40 ? text[..40] + "..." : text)}' is text and no member: turn JSON into objects with ConvertFrom-Json, or give a file to -Path");
+                    Reason.InvalidArgument,
+                    $"'{(text.Length > 40 ? text[..40] + "..." : text)}' is text and no member: "
+                        + $"turn JSON into objects with ConvertFrom-Json, or give a file to -Path");
             default:
                 _members.Add(OfflineRolePlan.Read(given.Properties.Select(p => Field(p.Name, p.Value))));
                 break;
         }
     }
 
-    private static KeyValuePair<string, object?> Field(string name, object? value) => KeyValuePair.Create(name, value is PSObject wrapped ? wrapped.BaseObject : value);
+    private static KeyValuePair<string, object?> Field(string name, object? value) =>
+        KeyValuePair.Create(name, value is PSObject wrapped ? wrapped.BaseObject : value);
 }

@@ -9,5 +9,6 @@ internal static class HostPackages
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public static string[] Choose(string? file) => file is null ? ModuleFiles.Packages
         : File.Exists(file) && Path.GetFileName(file).Split('_') is ["pgcluster", _, _] ? [file]
-        : throw new PgClusterException(Reason.InvalidArgument, $"{file} does not exist, or is not named pgcluster_VERSION_ARCHITECTURE.deb.") { Target = file };
+        : throw new PgClusterException(
+            Reason.InvalidArgument, $"{file} does not exist, or is not named pgcluster_VERSION_ARCHITECTURE.deb.") { Target = file };
 }

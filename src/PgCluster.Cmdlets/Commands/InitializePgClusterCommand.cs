@@ -3,8 +3,11 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Initialize-PgCluster</c>: takes a streaming cluster under management, without a restart of any server; or makes a new one.</summary>
-[Cmdlet(VerbsData.Initialize, "PgCluster", DefaultParameterSetName = "Adopt", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
+/// <summary>
+/// <c>Initialize-PgCluster</c>: takes a streaming cluster under management, without a restart of any server; or makes a new one.
+/// </summary>
+[Cmdlet(
+    VerbsData.Initialize, "PgCluster", DefaultParameterSetName = "Adopt", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(OperationReport), typeof(PlanStep), typeof(PreflightCheck))]
 public sealed class InitializePgClusterCommand : MembershipCmdlet
 {
@@ -63,7 +66,9 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
             return;
         }
 
-        var change = New ? $"Make cluster '{plan.Cluster}' with primary {plan.To}" : $"Take cluster '{plan.Cluster}' with primary {plan.To} under management";
+        var change = New
+            ? $"Make cluster '{plan.Cluster}' with primary {plan.To}"
+            : $"Take cluster '{plan.Cluster}' with primary {plan.To} under management";
         await new OperationPrompt(pipeline, operation, change).RunAsync(cancellationToken);
     }
 }

@@ -32,20 +32,28 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
         if (outlook.Leader is { } leader)
         {
             throw new PgClusterException(
-                PgCluster.Reason.PlanStale, $"{leader} leads cluster '{outlook.Cluster}': there is nothing to elect.") { Target = leader, Remedy = "To move the primary, run Invoke-PgFailover." };
+                PgCluster.Reason.PlanStale, $"{leader} leads cluster '{outlook.Cluster}': there is nothing to elect.")
+            {
+                Target = leader,
+                Remedy = "To move the primary, run Invoke-PgFailover."
+            };
         }
 
         if (outlook.Winner is null)
         {
             // Without a target the failover would choose by itself, and not as the vote did.
-            throw new PgClusterException(PgCluster.Reason.NoEligibleCandidate, $"Nobody can lead cluster '{outlook.Cluster}': {outlook.Evidence}.") { Target = outlook.Cluster };
+            throw new PgClusterException(
+                PgCluster.Reason.NoEligibleCandidate,
+                $"Nobody can lead cluster '{outlook.Cluster}': {outlook.Evidence}.") { Target = outlook.Cluster };
         }
 
         var request = new FailoverRequest { Target = outlook.Winner, Force = true, Why = Reason, Actor = Caller.Name };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
         await new OperationPrompt(pipeline, operation, $"Election in {outlook.Cluster}")
         {
-            Summary = report => report.Error is null ? $"{report.NewPrimary} leads '{report.Cluster}'." : $"{outlook.Winner} does not lead '{report.Cluster}': {report.Error}.",
+            Summary = report => report.Error is null
+                ? $"{report.NewPrimary} leads '{report.Cluster}'."
+                : $"{outlook.Winner} does not lead '{report.Cluster}': {report.Error}.",
         }.CarryOutAsync(cancellationToken);
     }
 }

@@ -30,7 +30,8 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
     private static string Summary(OperationReport report) => report.Outcome switch
     {
         OperationOutcome.Succeeded => $"The failover of '{report.Cluster}' succeeded: {report.NewPrimary} is the primary.",
-        OperationOutcome.RolledBack => $"The failover of '{report.Cluster}' was rolled back, {report.NewPrimary ?? "nobody"} is the primary: {report.Error}.",
+        OperationOutcome.RolledBack =>
+            $"The failover of '{report.Cluster}' was rolled back, {report.NewPrimary ?? "nobody"} is the primary: {report.Error}.",
         _ => $"The failover of '{report.Cluster}' needs an operator: {report.Error}.",
     };
 
@@ -39,6 +40,8 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
         var candidate = plan.Candidates.FirstOrDefault(c => c.Node == plan.To);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}' from {plan.From ?? "nobody"} to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: {OperationPrompt.CountSteps(plan)}{(plan.Forecast is null ? "" : $"; {plan.Forecast}")}");
+            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}' from {plan.From ?? "nobody"} "
+                + $"to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: "
+                + $"{OperationPrompt.CountSteps(plan)}{(plan.Forecast is null ? "" : $"; {plan.Forecast}")}");
     }
 }

@@ -33,7 +33,8 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var request = new NodeSuspensionRequest { Node = Name, HandsOver = true, Limit = Timeout, Force = Force, Why = Reason, Actor = Caller.Name };
+        var request =
+            new NodeSuspensionRequest { Node = Name, HandsOver = true, Limit = Timeout, Force = Force, Why = Reason, Actor = Caller.Name };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         if (plan.HasNothingToDo)
@@ -43,9 +44,12 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
 
         await new OperationPrompt(pipeline, operation, $"Handover of {plan.Node} in {plan.Cluster}")
         {
-            Change = $"Let node '{plan.Node}' of cluster '{plan.Cluster}' hand over{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
+            Change =
+                $"Let node '{plan.Node}' of cluster '{plan.Cluster}' hand "
+                    + $"over{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
             IsDisruptive = plan.To is not null,
-            Summary = report => $"Node '{plan.Node}' of '{plan.Cluster}' has {(report.Error is null ? "handed over" : $"not handed over: {report.Error}")}.",
+            Summary = report => $"Node '{plan.Node}' of '{plan.Cluster}' has "
+                + $"{(report.Error is null ? "handed over" : $"not handed over: {report.Error}")}.",
         }.RunAsync(cancellationToken);
     }
 }

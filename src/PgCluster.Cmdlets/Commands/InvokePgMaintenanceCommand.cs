@@ -4,8 +4,13 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Invoke-PgMaintenance</c>: runs a script block for each node while it is out of service, the primary last, and stops at the first that does not come back.</summary>
-[Cmdlet(VerbsLifecycle.Invoke, "PgMaintenance", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High, DefaultParameterSetName = WorkFirst)]
+/// <summary>
+/// <c>Invoke-PgMaintenance</c>: runs a script block for each node while it is out of service, the primary last, and stops at the first that
+/// does not come back.
+/// </summary>
+[Cmdlet(
+    VerbsLifecycle.Invoke, "PgMaintenance", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High,
+    DefaultParameterSetName = WorkFirst)]
 [OutputType(typeof(NodeMaintenance), typeof(PlanStep))]
 public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
 {
@@ -20,7 +25,8 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
     /// <summary>Names of nodes, wildcards allowed.</summary>
-    [Parameter(ParameterSetName = NameFirst, Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
+    [Parameter(
+        ParameterSetName = NameFirst, Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
     [Parameter(ParameterSetName = WorkFirst, Mandatory = true, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -77,7 +83,15 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
         {
             var round = new MaintenanceRound(session.Use(), chosen, TimeProvider.System)
             {
-                Suspension = new NodeSuspensionRequest { Node = "", Drain = true, DrainTimeout = DrainTimeout, Force = Force, Why = Reason, Actor = Caller.Name },
+                Suspension = new NodeSuspensionRequest
+                {
+                    Node = "",
+                    Drain = true,
+                    DrainTimeout = DrainTimeout,
+                    Force = Force,
+                    Why = Reason,
+                    Actor = Caller.Name
+                },
                 Timeout = Timeout,
                 WaitsForRestart = WaitForRestart,
                 Writers = Writers,
@@ -107,13 +121,21 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
             {
                 // By PowerShell's defaults an upgrade that failed would go unnoticed, and be repeated on every other node.
                 return ([.. ScriptBlock.InvokeWithContext(
-                    (System.Collections.IDictionary?)null, [new("_", node), new("ErrorActionPreference", ActionPreference.Stop), new("PSNativeCommandUseErrorActionPreference", true)], node)], null);
+                    (System.Collections.IDictionary?)null,
+                    [
+                        new("_", node), new("ErrorActionPreference", ActionPreference.Stop),
+                        new("PSNativeCommandUseErrorActionPreference", true)
+                    ],
+                    node)],
+                    null);
             }
             catch (RuntimeException e) when (e is not PipelineStoppedException)
             {
                 return ([], e);
             }
         });
-        return error is null ? output : throw new PgClusterException(PgCluster.Reason.NeedsOperator, $"the script block failed: {error.ErrorRecord}", error);
+        return error is null
+            ? output
+            : throw new PgClusterException(PgCluster.Reason.NeedsOperator, $"the script block failed: {error.ErrorRecord}", error);
     }
 }

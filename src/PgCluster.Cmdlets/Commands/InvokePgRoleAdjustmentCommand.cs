@@ -30,7 +30,10 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
         }
         catch (PgClusterException e) when (e.Reason == PgCluster.Reason.InvalidConfiguration)
         {
-            throw new PgCmdletException(ErrorTable.ToRecord(e, remedy: "Change that option in the agents' configuration, or leave the roles as they are. Get-PgRolePlan shows a plan either way."));
+            throw new PgCmdletException(ErrorTable.ToRecord(
+                e,
+                remedy: "Change that option in the agents' configuration, or leave the roles as they are. "
+                    + "Get-PgRolePlan shows a plan either way."));
         }
 
         if (plan.Changes.Count == 0)
@@ -40,7 +43,8 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
             return;
         }
 
-        var change = $"Adjust the roles of cluster '{Cluster.Name}': {string.Join(", ", plan.Changes.Select(c => $"{c.Node} {c.From} -> {c.To}"))}";
+        var change =
+            $"Adjust the roles of cluster '{Cluster.Name}': {string.Join(", ", plan.Changes.Select(c => $"{c.Node} {c.From} -> {c.To}"))}";
         var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgRoleAdjustment");
         if (whatIf)
         {

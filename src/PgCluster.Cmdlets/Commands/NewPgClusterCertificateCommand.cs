@@ -41,7 +41,8 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
     public SwitchParameter Force { get; set; }
 
     /// <inheritdoc/>
-    protected override void PrepareBegin() => (_file, _path) = (GetUnresolvedProviderPathFromPSPath(ConfigFile), GetUnresolvedProviderPathFromPSPath(Path));
+    protected override void PrepareBegin() =>
+        (_file, _path) = (GetUnresolvedProviderPathFromPSPath(ConfigFile), GetUnresolvedProviderPathFromPSPath(Path));
 
     /// <inheritdoc/>
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
@@ -50,7 +51,10 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
         var holders = NamePattern.Require(folder.Holders(Reader), Name, h => h.Name, "host, operator or reader", Reason.InvalidArgument);
         if (holders.Count == 0)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"Nobody would get a certificate: {_file} has no nodes, poolers or operators{(Name is null ? "" : " that -Name matches")}.");
+            throw new PgClusterException(
+                Reason.InvalidArgument,
+                $"Nobody would get a certificate: {_file} has no nodes, "
+                    + $"poolers or operators{(Name is null ? "" : " that -Name matches")}.");
         }
 
         if (Days > CertificateFolder.DefaultDays)

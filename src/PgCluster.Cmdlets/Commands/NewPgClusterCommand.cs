@@ -39,7 +39,9 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     [Parameter(Mandatory = true, ParameterSetName = "Adopt")]
     public SwitchParameter Adopt { get; set; }
 
-    /// <summary>The folder for the configuration, certificates and passwords. The default is the cluster's name, in the current folder.</summary>
+    /// <summary>
+    /// The folder for the configuration, certificates and passwords. The default is the cluster's name, in the current folder.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Path { get; set; }

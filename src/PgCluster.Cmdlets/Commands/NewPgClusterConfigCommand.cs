@@ -81,7 +81,8 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
             return;
         }
 
-        if (!(await pipeline.ShouldProcessAsync($"Write the configuration of cluster '{Name}' to {_path}", $"Write to {_path}?", "New-PgClusterConfig")).Yes)
+        if (!(await pipeline.ShouldProcessAsync(
+            $"Write the configuration of cluster '{Name}' to {_path}", $"Write to {_path}?", "New-PgClusterConfig")).Yes)
         {
             return;
         }
@@ -101,6 +102,7 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
             throw ErrorTable.Own(ErrorTable.FileNotWritten, $"{_path} was not written: {e.Message}", _path, e);
         }
 
-        await pipeline.WriteAsync(await pipeline.AskAsync(cmdlet => cmdlet.InvokeProvider.Item.Get([_path], force: true, literalPath: true)[0]));
+        await pipeline.WriteAsync(
+            await pipeline.AskAsync(cmdlet => cmdlet.InvokeProvider.Item.Get([_path], force: true, literalPath: true)[0]));
     }
 }

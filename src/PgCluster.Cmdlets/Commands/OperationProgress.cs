@@ -50,7 +50,8 @@ internal sealed class OperationProgress(CmdletPipeline pipeline, OperationPlan p
     /// <inheritdoc/>
     public void StepFinished(StepReport step)
     {
-        var what = (step.Phase == StepPhase.Run ? "" : $"{step.Phase} of ".ToLowerInvariant()) + step.Name + (step.Node.Length > 0 ? $" ({step.Node})" : "");
+        var what = (step.Phase == StepPhase.Run ? "" : $"{step.Phase} of ".ToLowerInvariant()) + step.Name
+            + (step.Node.Length > 0 ? $" ({step.Node})" : "");
         var detail = step.Detail.Length > 0 ? $": {step.Detail}" : "";
         pipeline.Verbose(string.Create(
             CultureInfo.InvariantCulture, $"{what} {(step.Succeeded ? "done" : "FAILED")} in {step.ElapsedSeconds * 1000:0.0} ms{detail}"));

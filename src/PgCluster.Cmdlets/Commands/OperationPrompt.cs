@@ -38,7 +38,9 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
 
     /// <summary>How many steps a plan has, and which is its point of no return.</summary>
     public static string CountSteps(OperationPlan plan) =>
-        $"{plan.Steps.Count} steps" + (plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last ? $", point of no return at step {last.Number} ({last.Name})" : "");
+        $"{plan.Steps.Count} steps" + (plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last
+            ? $", point of no return at step {last.Number} ({last.Name})"
+            : "");
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -89,7 +91,9 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         if (cancellationToken.IsCancellationRequested)
         {
             // Nobody takes a report or an error any more. A database move may have no cluster, and so no history.
-            pipeline.Announce(Summary(report) + (operation.Plan.IsDatabaseMove || IsResumable ? "" : $" The report is in the history: Get-PgClusterHistory -Id {report.Id}"));
+            pipeline.Announce(Summary(report) + (operation.Plan.IsDatabaseMove || IsResumable
+                ? ""
+                : $" The report is in the history: Get-PgClusterHistory -Id {report.Id}"));
             return;
         }
 
@@ -97,8 +101,11 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         if (report.Outcome != OperationOutcome.Succeeded)
         {
             // Whatever failed first: that a person has to look outweighs it.
-            var reason = report.Outcome == OperationOutcome.NeedsOperator && !IsResumable ? Reason.NeedsOperator : report.ErrorReason ?? Reason.RolledBack;
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(reason, Summary(report)) { Report = report, Remedy = report.Remedy }));
+            var reason = report.Outcome == OperationOutcome.NeedsOperator && !IsResumable
+                ? Reason.NeedsOperator
+                : report.ErrorReason ?? Reason.RolledBack;
+            await pipeline.WriteErrorAsync(
+                ErrorTable.ToRecord(new PgClusterException(reason, Summary(report)) { Report = report, Remedy = report.Remedy }));
         }
     }
 }

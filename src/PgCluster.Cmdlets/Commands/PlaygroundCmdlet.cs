@@ -17,8 +17,11 @@ public abstract class PlaygroundCmdlet : AsyncPgCmdlet
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>.</exception>
     private protected static PlaygroundManager OpenManager() => new();
 
-    /// <summary>The playgrounds that <paramref name="names"/> match; writes an error for each name without wildcard that matches none.</summary>
-    private protected async Task<List<PlaygroundInfo>> FindAsync(string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    /// <summary>
+    /// The playgrounds that <paramref name="names"/> match; writes an error for each name without wildcard that matches none.
+    /// </summary>
+    private protected async Task<List<PlaygroundInfo>> FindAsync(
+        string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var manager = OpenManager();
         var (found, missing) = NamePattern.Select(await manager.ListAsync(cancellationToken), names, p => p.Name);

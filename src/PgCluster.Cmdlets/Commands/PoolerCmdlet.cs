@@ -6,7 +6,9 @@ namespace PgCluster.Commands;
 /// <summary>Finds poolers by name.</summary>
 public abstract class PoolerCmdlet : ClusterCmdlet
 {
-    /// <summary>The poolers that <paramref name="names"/> match; writes an error for each name without wildcard that matches none.</summary>
+    /// <summary>
+    /// The poolers that <paramref name="names"/> match; writes an error for each name without wildcard that matches none.
+    /// </summary>
     private protected async Task<List<PoolerInfo>> FindAsync(string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var all = await Cluster.GetPoolersAsync(cancellationToken);
@@ -15,13 +17,19 @@ public abstract class PoolerCmdlet : ClusterCmdlet
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                Reason.PoolerNotFound, $"Cluster '{Session.Cluster}' has no pooler '{name}'; it has {string.Join(", ", all.Select(p => p.Name))}.") { Target = name }));
+                Reason.PoolerNotFound,
+                $"Cluster '{Session.Cluster}' has no pooler '{name}'; it has {string.Join(", ", all.Select(p => p.Name))}.")
+            {
+                Target = name
+            }));
         }
 
         return found;
     }
 
-    /// <summary>Does something to each of <paramref name="poolers"/> at the same time; writes an error for each that failed and returns the others.</summary>
+    /// <summary>
+    /// Does something to each of <paramref name="poolers"/> at the same time; writes an error for each that failed and returns the others.
+    /// </summary>
     private protected static async Task<List<PoolerInfo>> EachAsync(
         IReadOnlyList<PoolerInfo> poolers, Func<PoolerInfo, Task> action, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
@@ -38,7 +46,8 @@ public abstract class PoolerCmdlet : ClusterCmdlet
     }
 
     /// <summary>Writes <paramref name="poolers"/> of <paramref name="cluster"/> as they are now.</summary>
-    private protected static async Task WriteNowAsync(ClusterConnection cluster, IReadOnlyList<PoolerInfo> poolers, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    private protected static async Task WriteNowAsync(
+        ClusterConnection cluster, IReadOnlyList<PoolerInfo> poolers, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var names = poolers.Select(p => p.Name).ToHashSet(StringComparer.Ordinal);
         foreach (var pooler in (await cluster.GetPoolersAsync(cancellationToken)).Where(p => names.Contains(p.Name)))

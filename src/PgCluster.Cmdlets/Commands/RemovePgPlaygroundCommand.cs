@@ -20,7 +20,9 @@ public sealed class RemovePgPlaygroundCommand : PlaygroundCmdlet
     {
         foreach (var playground in await FindAsync(Name, pipeline, cancellationToken))
         {
-            var change = $"Remove playground '{playground.Name}': end its {playground.Processes.Count(p => p.Pid != 0)} processes and delete {playground.Path}";
+            var change =
+                $"Remove playground '{playground.Name}': end its {playground.Processes.Count(p => p.Pid != 0)} processes and delete "
+                    + $"{playground.Path}";
             if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Remove-PgPlayground")).Yes)
             {
                 continue;
@@ -28,7 +30,8 @@ public sealed class RemovePgPlaygroundCommand : PlaygroundCmdlet
 
             try
             {
-                await OpenManager().RemoveAsync(playground.Name, new Steps(pipeline, $"Removing playground '{playground.Name}'"), cancellationToken);
+                await OpenManager()
+                    .RemoveAsync(playground.Name, new Steps(pipeline, $"Removing playground '{playground.Name}'"), cancellationToken);
                 Seen.ForgetPlayground(playground.Name);
             }
             catch (PgClusterException e)

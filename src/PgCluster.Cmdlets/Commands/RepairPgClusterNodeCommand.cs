@@ -67,12 +67,18 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
             { Method: RepairMethod.Follow } => "",
             { DiscardedBytes: 0 } => "; no WAL is discarded",
             { DiscardedBytes: { } bytes, DiscardedFrom: { } from, DiscardedTo: { } to } => string.Create(
-                CultureInfo.InvariantCulture, $"; {bytes} bytes of WAL that only it has are {(plan.KeepCopy ? "put aside" : "discarded")}, {from} to {to} of timeline {plan.Timeline}"),
+                CultureInfo.InvariantCulture,
+                $"; {bytes} bytes of WAL that only it has are {(plan.KeepCopy ? "put aside" : "discarded")}, {from} to {to} of timeline "
+                    + $"{plan.Timeline}"),
             _ => $"; an unknown amount of WAL that only it has is {(plan.KeepCopy ? "put aside" : "discarded")}",
         };
         var replaces = plan.Method == RepairMethod.Clone
-            ? string.Create(CultureInfo.InvariantCulture, $"; its data directory is {(plan.KeepCopy ? "put aside" : "replaced")} by a copy{(plan.CopyBytes is { } size ? $" of {size >> 20} MiB" : "")}")
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"; its data directory is {(plan.KeepCopy ? "put aside" : "replaced")} by a "
+                    + $"copy{(plan.CopyBytes is { } size ? $" of {size >> 20} MiB" : "")}")
             : "";
-        return $"{plan.Method} node '{plan.Name}' of cluster '{plan.Cluster}' behind {plan.Upstream}, because {plan.Why}{discards}{replaces}";
+        return $"{plan.Method} node '{plan.Name}' of cluster '{plan.Cluster}' behind {plan.Upstream}, "
+            + $"because {plan.Why}{discards}{replaces}";
     }
 }

@@ -52,11 +52,14 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     {
         foreach (var (session, chosen) in _chosen.Where(c => c.Value.Count > 0))
         {
-            await RestartAsync(session.Use(), new RestartRequest { Nodes = [.. chosen], PendingOnly = PendingRestart, Why = Reason, Actor = Caller.Name }, pipeline, cancellationToken);
+            await RestartAsync(
+                session.Use(), new RestartRequest { Nodes = [.. chosen], PendingOnly = PendingRestart, Why = Reason, Actor = Caller.Name },
+                pipeline, cancellationToken);
         }
     }
 
-    private static async Task RestartAsync(ClusterConnection cluster, RestartRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    private static async Task RestartAsync(
+        ClusterConnection cluster, RestartRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var operation = await cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;

@@ -42,7 +42,9 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
             catch (PgClusterException e)
             {
                 _failed = true;
-                var remedy = e.Reason == Reason.LockHeld && pooler.Lease is not null ? $"Wait until the pause ends, or end it with Resume-PgPooler {pooler.Name}." : null;
+                var remedy = e.Reason == Reason.LockHeld && pooler.Lease is not null
+                    ? $"Wait until the pause ends, or end it with Resume-PgPooler {pooler.Name}."
+                    : null;
                 await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e, pooler.Name, remedy));
             }
         }
@@ -55,12 +57,15 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
         {
             (0, 0) => "",
             (var dropped, 0) => string.Create(CultureInfo.InvariantCulture, $", {dropped} of them under TLS, which are dropped"),
-            (var dropped, var prepared) => string.Create(CultureInfo.InvariantCulture, $", {dropped} of them under TLS, which are dropped, and {prepared} with prepared statements, which are lost"),
+            (var dropped, var prepared) => string.Create(
+                CultureInfo.InvariantCulture,
+                $", {dropped} of them under TLS, which are dropped, and {prepared} with prepared statements, which are lost"),
         };
         var rolling = plan.Rolling ? $" have left for the other processes on its port{(Force ? ", or were dropped" : "")}" : "";
         var change = string.Create(
             CultureInfo.InvariantCulture,
-            $"Restart PgBouncer of pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, {plan.Program}) {(plan.Rolling ? "after" : "under")} its {plan.Clients} clients{rolling}{lost}");
+            $"Restart PgBouncer of pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, "
+                + $"{plan.Program}) {(plan.Rolling ? "after" : "under")} its {plan.Clients} clients{rolling}{lost}");
         if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Restart-PgPooler")).Yes)
         {
             return;

@@ -17,7 +17,8 @@ public sealed class ResumePgClusterCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var standing = await Cluster.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
-        var earlier = standing is null ? "" : string.Create(CultureInfo.InvariantCulture, $", suspended until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why}");
+        var earlier = standing is null ? "" : string.Create(
+            CultureInfo.InvariantCulture, $", suspended until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why}");
         var change = string.Create(
             CultureInfo.InvariantCulture,
             $"Resume automatic failover of cluster '{Session.Cluster}'{earlier}");

@@ -37,7 +37,9 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
         var chosen = new List<PoolerInfo>();
         foreach (var pooler in await FindAsync(Name, pipeline, cancellationToken))
         {
-            var change = $"Resume pooler '{pooler.Name}' of cluster '{pooler.Cluster}' ({pooler.State}{(pooler.Lease is { } lease ? $", paused by {lease.Holder}" : "")})";
+            var change =
+                $"Resume pooler '{pooler.Name}' of cluster '{pooler.Cluster}' "
+                    + $"({pooler.State}{(pooler.Lease is { } lease ? $", paused by {lease.Holder}" : "")})";
             if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Resume-PgPooler")).Yes)
             {
                 chosen.Add(pooler);
@@ -62,11 +64,13 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
         try
         {
             var wasPaused = await Cluster.ResumePoolerAsync(pooler, LeaseId, budget.Token);
-            pipeline.Verbose(wasPaused ? $"Pooler '{pooler.Name}' serves its clients again." : $"Pooler '{pooler.Name}' was not paused by that.");
+            pipeline.Verbose(
+                wasPaused ? $"Pooler '{pooler.Name}' serves its clients again." : $"Pooler '{pooler.Name}' was not paused by that.");
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.StepTimeout, $"Pooler '{pooler.Name}' was not resumed within {TimeoutSec} s.", e) { Target = pooler.Name };
+            throw new PgClusterException(
+                Reason.StepTimeout, $"Pooler '{pooler.Name}' was not resumed within {TimeoutSec} s.", e) { Target = pooler.Name };
         }
     }
 }

@@ -27,7 +27,11 @@ public sealed class ShowPgClusterCommand : ClusterCmdlet
         if (!Once && await pipeline.AskAsync(_ => HasTerminal() && !IsCaptured() ? Host.UI : null) is { RawUI: var raw } ui)
         {
             var screen = new Screen(
-                ui.Write, () => raw.KeyAvailable ? raw.ReadKey(ReadKeyOptions.NoEcho | ReadKeyOptions.IncludeKeyDown | ReadKeyOptions.IncludeKeyUp).Character : null, () => (raw.WindowSize.Width, raw.WindowSize.Height));
+                ui.Write,
+                () => raw.KeyAvailable
+                    ? raw.ReadKey(ReadKeyOptions.NoEcho | ReadKeyOptions.IncludeKeyDown | ReadKeyOptions.IncludeKeyUp).Character
+                    : null,
+                () => (raw.WindowSize.Width, raw.WindowSize.Height));
             await view.RunAsync(screen, cancellationToken);
             return;
         }
@@ -44,6 +48,8 @@ public sealed class ShowPgClusterCommand : ClusterCmdlet
 
     /// <summary>PowerShell tells a cmdlet of a pipe behind it, but of an assignment or a redirection only the line does.</summary>
     private bool IsCaptured() => MyInvocation.PipelinePosition < MyInvocation.PipelineLength
-        || Parser.ParseInput(MyInvocation.Line, out _, out _).Find(ast => ast is CommandAst && ast.Extent.StartColumnNumber == MyInvocation.OffsetInLine, searchNestedScriptBlocks: true)
-            is CommandAst { Redirections.Count: > 0 } or { Parent.Parent: AssignmentStatementAst or ParenExpressionAst or { Parent: SubExpressionAst or ArrayExpressionAst } };
+        || Parser.ParseInput(MyInvocation.Line, out _, out _)
+            .Find(ast => ast is CommandAst && ast.Extent.StartColumnNumber == MyInvocation.OffsetInLine, searchNestedScriptBlocks: true)
+            is CommandAst { Redirections.Count: > 0 }
+                or { Parent.Parent: AssignmentStatementAst or ParenExpressionAst or { Parent: SubExpressionAst or ArrayExpressionAst } };
 }

@@ -28,7 +28,10 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     [ValidateNotNull]
     public string Reason { get; set; } = "";
 
-    /// <summary>The session of Connect-PgCluster whose poolers are paused, or the name of a connected cluster; the runspace's default when not given.</summary>
+    /// <summary>
+    /// The session of Connect-PgCluster whose poolers are paused, or the name of a connected cluster; the runspace's default when not
+    /// given.
+    /// </summary>
     [Parameter]
     [SessionFromName]
     [ArgumentCompleter(typeof(SessionCompleter))]
@@ -50,7 +53,8 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         ClusterConnection? cluster = null;
-        var move = await Switchover.PrepareAsync(new MoveRequest(Rollback, Reason, Caller.Name) { Cluster = () => cluster }, cancellationToken);
+        var move = await Switchover.PrepareAsync(
+            new MoveRequest(Rollback, Reason, Caller.Name) { Cluster = () => cluster }, cancellationToken);
         var prompt = new OperationPrompt(pipeline, move, $"Switchover from {move.Plan.From} to {move.Plan.To}")
         {
             Change = $"Move the application from {move.Plan.From} to {move.Plan.To}: {OperationPrompt.CountSteps(move.Plan)}",
@@ -97,13 +101,15 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
             return given.Use();
         }
 
-        if ((_file ?? (_default is null ? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable) : null)) is { Length: > 0 } file)
+        if ((_file
+            ?? (_default is null ? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable) : null)) is { Length: > 0 } file)
         {
             _own = PgClusterSession.Open(file);
             return _own.Use();
         }
 
         return _default?.Use() ?? throw ErrorTable.Own(
-            ErrorTable.NotConnected, "No cluster is connected whose poolers could hold the clients back; New-PgSwitchover -Stop ReadOnly or Gate needs none.");
+            ErrorTable.NotConnected,
+            "No cluster is connected whose poolers could hold the clients back; New-PgSwitchover -Stop ReadOnly or Gate needs none.");
     }
 }

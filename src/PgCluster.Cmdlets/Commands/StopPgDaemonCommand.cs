@@ -42,17 +42,25 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
         var cluster = looking.IsCompletedSuccessfully ? await looking : null;
         foreach (var daemon in (await FindAsync(Name, pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running))
         {
-            var change = string.Create(CultureInfo.InvariantCulture, $"Stop daemon '{daemon.Name}' of cluster '{daemon.Cluster}' (pid {daemon.Pid} on {daemon.Machine}, {daemon.Connections} connections)");
+            var change = string.Create(
+                CultureInfo.InvariantCulture,
+                $"Stop daemon '{daemon.Name}' of cluster '{daemon.Cluster}' (pid {daemon.Pid} on {daemon.Machine}, "
+                    + $"{daemon.Connections} connections)");
             var leads = cluster is { Manager: "native", Suspension: null } && daemon.Name == $"supervise-{cluster.Primary}";
-            change += leads ? ". It is the primary's agent: unless it is back within leader.ttl, PostgreSQL is stopped there and another node has to take over" : "";
-            if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Stop-PgDaemon")).Yes || (leads && !await pipeline.ConfirmDisruptionAsync($"{change}\nContinue?")))
+            change += leads
+                ? ". It is the primary's agent: unless it is back within leader.ttl, PostgreSQL is stopped there and another node "
+                    + "has to take over"
+                : "";
+            if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Stop-PgDaemon")).Yes
+                || (leads && !await pipeline.ConfirmDisruptionAsync($"{change}\nContinue?")))
             {
                 continue;
             }
 
             try
             {
-                await Cluster.StopDaemonAsync(daemon, Drain ? TimeSpan.FromSeconds(DrainTimeoutSec) : null, TimeSpan.FromSeconds(TimeoutSec), cancellationToken);
+                await Cluster.StopDaemonAsync(
+                    daemon, Drain ? TimeSpan.FromSeconds(DrainTimeoutSec) : null, TimeSpan.FromSeconds(TimeoutSec), cancellationToken);
             }
             catch (PgClusterException e)
             {

@@ -28,7 +28,8 @@ public sealed class SuspendPgClusterCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var standing = await Cluster.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
-        var earlier = standing is null ? "" : string.Create(CultureInfo.InvariantCulture, $" (instead of until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})");
+        var earlier = standing is null ? "" : string.Create(
+            CultureInfo.InvariantCulture, $" (instead of until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})");
         var change = string.Create(
             CultureInfo.InvariantCulture,
             $"Suspend automatic failover of cluster '{Session.Cluster}' for {Duration:c}: {Reason}{earlier}");

@@ -56,15 +56,20 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
         var plan = operation.Plan;
         await new OperationPrompt(pipeline, operation, $"Suspension of {name} in {plan.Cluster}")
         {
-            Change = $"Take node '{name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
+            Change =
+                $"Take node '{name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}"
+                    + $"{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
             IsDisruptive = plan.To is not null,
-            Summary = report => $"Node '{name}' {(report.Error is null ? "is out of service" : $"was not taken out of service: {report.Error}")}.",
+            Summary = report =>
+                $"Node '{name}' {(report.Error is null ? "is out of service" : $"was not taken out of service: {report.Error}")}.",
             Result = report => operation.Details ?? (object)report,
         }.RunAsync(cancellationToken);
         foreach (var session in operation.Details?.Sessions ?? [])
         {
             pipeline.Warning(string.Create(
-                CultureInfo.InvariantCulture, $"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}), {session.State}, for {session.AgeSeconds:0} s."));
+                CultureInfo.InvariantCulture,
+                $"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}), "
+                    + $"{session.State}, for {session.AgeSeconds:0} s."));
         }
     }
 }

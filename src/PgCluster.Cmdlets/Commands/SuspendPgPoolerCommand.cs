@@ -42,8 +42,12 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     {
         if (TimeoutSec >= (ExpirySec ?? Cluster.PauseExpiry.TotalSeconds))
         {
-            var expiry = ExpirySec is null ? $"failover.pause_expiry ({DurationText.Format(Cluster.PauseExpiry)})" : $"-ExpirySec {ExpirySec}";
-            throw new PgClusterException(Reason.InvalidArgument, $"-TimeoutSec {TimeoutSec} has to be less than {expiry}: the pause would end before it is complete.")
+            var expiry = ExpirySec is null
+                ? $"failover.pause_expiry ({DurationText.Format(Cluster.PauseExpiry)})"
+                : $"-ExpirySec {ExpirySec}";
+            throw new PgClusterException(
+                Reason.InvalidArgument,
+                $"-TimeoutSec {TimeoutSec} has to be less than {expiry}: the pause would end before it is complete.")
             {
                 Target = nameof(TimeoutSec),
                 Remedy = "Give a shorter -TimeoutSec or a longer -ExpirySec.",
@@ -59,7 +63,8 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
         {
             var change = string.Create(
                 CultureInfo.InvariantCulture,
-                $"Pause pooler '{pooler.Name}' of cluster '{pooler.Cluster}' ({pooler.State}, {pooler.Clients} clients, leads to {pooler.PointsTo ?? "nowhere known"})");
+                $"Pause pooler '{pooler.Name}' of cluster '{pooler.Cluster}' ({pooler.State}, {pooler.Clients} clients, "
+                    + $"leads to {pooler.PointsTo ?? "nowhere known"})");
             if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Suspend-PgPooler")).Yes)
             {
                 chosen.Add(pooler);
@@ -72,13 +77,15 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
         // All at once: one after the other, the first would be resumed by its expiry while the last is still being paused.
         Task.WhenAll(_chosen.Select(c => SuspendAsync(c.Key.Use(), c.Value, pipeline, cancellationToken)));
 
-    private async Task SuspendAsync(ClusterConnection cluster, List<PoolerInfo> chosen, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    private async Task SuspendAsync(
+        ClusterConnection cluster, List<PoolerInfo> chosen, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var paused = await EachAsync(
             chosen,
             async pooler =>
             {
-                var lease = await cluster.SuspendPoolerAsync(pooler, Caller.Name, Seconds(TimeoutSec), Seconds(ExpirySec), cancellationToken);
+                var lease = await cluster.SuspendPoolerAsync(
+                    pooler, Caller.Name, Seconds(TimeoutSec), Seconds(ExpirySec), cancellationToken);
                 pipeline.Verbose($"Pooler '{pooler.Name}' is paused until {lease.ExpiresAt:O} under lease {lease.Id}.");
             },
             pipeline,

@@ -23,7 +23,10 @@ public sealed class TestPgClusterCommand : ClusterCmdlet
         base.PrepareBegin();
         if (AsPester && InvokeCommand.InvokeScript("Get-Command New-PesterContainer -ErrorAction Ignore").Count == 0)
         {
-            throw new PgClusterException(Reason.MissingProgram, "-AsPester needs the module Pester, version 5.1 or newer.") { Remedy = "Run Install-PSResource Pester." };
+            throw new PgClusterException(Reason.MissingProgram, "-AsPester needs the module Pester, version 5.1 or newer.")
+            {
+                Remedy = "Run Install-PSResource Pester."
+            };
         }
     }
 

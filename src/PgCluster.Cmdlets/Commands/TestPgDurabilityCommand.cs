@@ -3,7 +3,9 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Test-PgDurability</c>: whether every acknowledged commit would outlive a loss, with the proof or the counter-example.</summary>
+/// <summary>
+/// <c>Test-PgDurability</c>: whether every acknowledged commit would outlive a loss, with the proof or the counter-example.
+/// </summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgDurability")]
 [OutputType(typeof(DurabilityVerdict))]
 public sealed class TestPgDurabilityCommand : ClusterCmdlet

@@ -32,12 +32,16 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var diagnostics = await Cluster.GetDiagnosticsAsync(cancellationToken);
-        var receivers = NamePattern.Require(diagnostics.Receivers, Name, name => name, "receiver in [[notifications]]", Reason.InvalidArgument);
+        var receivers = NamePattern.Require(
+            diagnostics.Receivers, Name, name => name, "receiver in [[notifications]]", Reason.InvalidArgument);
         var nodes = NamePattern.Require(diagnostics.Nodes, Node, name => name, "node", Reason.NodeNotFound);
-        var results = await Task.WhenAll(receivers.SelectMany(_ => nodes, (receiver, node) => diagnostics.TestNotificationAsync(node, receiver, cancellationToken)));
+        var results = await Task.WhenAll(
+            receivers.SelectMany(_ => nodes, (receiver, node) => diagnostics.TestNotificationAsync(node, receiver, cancellationToken)));
         if (results.Length == 0)
         {
-            pipeline.Warning(diagnostics.Receivers.Count == 0 ? $"Nothing was sent: the configuration of '{Session.Cluster}' has no [[notifications]]." : "Nothing was sent: no receiver or no node matches.");
+            pipeline.Warning(diagnostics.Receivers.Count == 0
+                ? $"Nothing was sent: the configuration of '{Session.Cluster}' has no [[notifications]]."
+                : "Nothing was sent: no receiver or no node matches.");
         }
 
         foreach (var result in results)

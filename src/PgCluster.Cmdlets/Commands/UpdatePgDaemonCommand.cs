@@ -4,7 +4,9 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Update-PgDaemon</c>: has daemons followed by new processes of the program that is installed, one by one, the primary's agent last.</summary>
+/// <summary>
+/// <c>Update-PgDaemon</c>: has daemons followed by new processes of the program that is installed, one by one, the primary's agent last.
+/// </summary>
 [Cmdlet(VerbsData.Update, "PgDaemon", SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class UpdatePgDaemonCommand : DaemonCmdlet
@@ -39,7 +41,8 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
             _chosen[Session] = chosen = new HashSet<string>(StringComparer.Ordinal);
         }
 
-        chosen.UnionWith((await FindAsync(NamesBelow(Name), pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running).Select(d => d.Name));
+        chosen.UnionWith((await FindAsync(NamesBelow(Name), pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running)
+            .Select(d => d.Name));
     }
 
     /// <inheritdoc/>
@@ -58,13 +61,16 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
         }
     }
 
-    private static async Task UpgradeAsync(ClusterConnection cluster, DaemonUpgradeRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    private static async Task UpgradeAsync(
+        ClusterConnection cluster, DaemonUpgradeRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var operation = await cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         await new OperationPrompt(pipeline, operation, $"Upgrade of the daemons of {plan.Cluster}")
         {
-            Change = $"Replace {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} of cluster '{plan.Cluster}' by new processes: {plan.Steps.Count} steps",
+            Change =
+                $"Replace {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} of cluster '{plan.Cluster}' by new processes: "
+                    + $"{plan.Steps.Count} steps",
             Summary = Summary,
         }.RunAsync(cancellationToken);
     }
@@ -76,7 +82,9 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
         {
             OperationOutcome.Succeeded => $"Replaced in '{report.Cluster}': {done}.",
             OperationOutcome.RolledBack => $"No daemon of '{report.Cluster}' was replaced: {report.Error}.",
-            _ => $"The upgrade of the daemons of '{report.Cluster}' was broken off after {done}; the others go on as they are: {report.Error}.",
+            _ =>
+                $"The upgrade of the daemons of '{report.Cluster}' was broken off after {done}; the others go on as they are: "
+                    + $"{report.Error}.",
         };
     }
 }

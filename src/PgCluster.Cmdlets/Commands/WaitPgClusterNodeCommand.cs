@@ -62,7 +62,8 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
             }
 
             pipeline.Verbose($"Waiting for {(chosen is null ? "all nodes" : string.Join(", ", chosen))} of cluster '{session.Cluster}'.");
-            foreach (var node in await session.Use().WaitForNodesAsync(chosen, For, Timeout, nodes => Show(pipeline, session.Cluster, nodes), cancellationToken))
+            foreach (var node in await session.Use()
+                .WaitForNodesAsync(chosen, For, Timeout, nodes => Show(pipeline, session.Cluster, nodes), cancellationToken))
             {
                 await pipeline.WriteAsync(node);
             }

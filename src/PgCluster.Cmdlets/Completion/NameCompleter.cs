@@ -19,12 +19,14 @@ public abstract class NameCompleter : IArgumentCompleter
             {
                 PgClusterSession given => given,
                 PSObject { BaseObject: PgClusterSession given } => given,
-                string name => RunspaceSessions.Current.Open.FirstOrDefault(s => string.Equals(s.Cluster, name, StringComparison.OrdinalIgnoreCase)),
+                string name =>
+                    RunspaceSessions.Current.Open.FirstOrDefault(s => string.Equals(s.Cluster, name, StringComparison.OrdinalIgnoreCase)),
                 _ => null,
             };
             var file = fakeBoundParameters?[nameof(ClusterCmdlet.ConfigFile)]?.ToString();
             session ??= file is null ? RunspaceSessions.Current.Default : null;
-            CompletionResult[] found = [.. Names(RunspaceSessions.Current, () => session is null ? Read(file) : (session.Nodes, session.KnownPoolers))
+            CompletionResult[] found = [.. Names(
+                RunspaceSessions.Current, () => session is null ? Read(file) : (session.Nodes, session.KnownPoolers))
                 .Where(n => n.StartsWith(typed, StringComparison.OrdinalIgnoreCase))
                 .Distinct(StringComparer.Ordinal)
                 .Order(StringComparer.OrdinalIgnoreCase)
@@ -55,7 +57,8 @@ public abstract class NameCompleter : IArgumentCompleter
         return (nodes, poolers);
     }
 
-    private static string Quote(string name) => name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '.' or '-') && !name.StartsWith('-')
-        ? name
-        : $"'{CodeGeneration.EscapeSingleQuotedStringContent(name)}'";
+    private static string Quote(string name) =>
+        name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '.' or '-') && !name.StartsWith('-')
+            ? name
+            : $"'{CodeGeneration.EscapeSingleQuotedStringContent(name)}'";
 }

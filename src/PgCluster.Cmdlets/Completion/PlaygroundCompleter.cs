@@ -10,7 +10,8 @@ public sealed class PlaygroundCompleter : NameCompleter
     {
         try
         {
-            return state.Playgrounds.Concat(new PlaygroundManager().ListAsync(CancellationToken.None).GetAwaiter().GetResult().Select(p => p.Name));
+            return state.Playgrounds.Concat(
+                new PlaygroundManager().ListAsync(CancellationToken.None).GetAwaiter().GetResult().Select(p => p.Name));
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)
         {

@@ -10,7 +10,8 @@ public sealed class KnownClusterCompleter : NameCompleter
 {
     /// <inheritdoc/>
     private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) =>
-        ClusterCatalog.Read().GroupBy(k => k.Name, StringComparer.OrdinalIgnoreCase).SelectMany(same => same.Count() == 1 ? [same.Key] : same.Select(k => k.FileName));
+        ClusterCatalog.Read().GroupBy(k => k.Name, StringComparer.OrdinalIgnoreCase)
+            .SelectMany(same => same.Count() == 1 ? [same.Key] : same.Select(k => k.FileName));
 }
 
 /// <summary>Usual lengths of a suspension, which also show how a duration is written.</summary>
@@ -25,7 +26,8 @@ public sealed class BooleanCompleter : IArgumentCompleter
 {
     /// <inheritdoc/>
     public IEnumerable<CompletionResult> CompleteArgument(
-        string commandName, string parameterName, string wordToComplete, CommandAst commandAst, IDictionary fakeBoundParameters) => [new("$true"), new("$false")];
+        string commandName, string parameterName, string wordToComplete, CommandAst commandAst, IDictionary fakeBoundParameters) =>
+        [new("$true"), new("$false")];
 }
 
 /// <summary>Each option whose path has what was typed, as a hashtable with its default; its meaning is the tooltip.</summary>
@@ -34,6 +36,8 @@ public sealed class OptionCompleter : IArgumentCompleter
     /// <inheritdoc/>
     public IEnumerable<CompletionResult> CompleteArgument(
         string commandName, string parameterName, string wordToComplete, CommandAst commandAst, IDictionary fakeBoundParameters) =>
-        ClusterConfiguration.Options.Where(o => o.Path.Contains(wordToComplete ?? "", StringComparison.OrdinalIgnoreCase)).Select(o => new CompletionResult(
-            $"@{{ '{o.Path}' = '{CodeGeneration.EscapeSingleQuotedStringContent(o.Default)}' }}", o.Path, CompletionResultType.ParameterValue, o.Help));
+        ClusterConfiguration.Options.Where(o => o.Path.Contains(wordToComplete ?? "", StringComparison.OrdinalIgnoreCase))
+            .Select(o => new CompletionResult(
+                $"@{{ '{o.Path}' = '{CodeGeneration.EscapeSingleQuotedStringContent(o.Default)}' }}", o.Path,
+                CompletionResultType.ParameterValue, o.Help));
 }

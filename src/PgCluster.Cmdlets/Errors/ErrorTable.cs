@@ -41,16 +41,19 @@ public static class ErrorTable
             "InvalidConfiguration", ErrorCategory.InvalidData,
             "Correct the option at the place the message names; New-PgClusterConfig prints every option with its default."),
         Reason.InvalidArgument => new(
-            "InvalidArgument", ErrorCategory.InvalidArgument, "Correct the argument; Get-Help <cmdlet> -Parameter * says what is accepted."),
+            "InvalidArgument", ErrorCategory.InvalidArgument,
+            "Correct the argument; Get-Help <cmdlet> -Parameter * says what is accepted."),
         Reason.StoreUnavailable => new(
             "StoreUnavailable", ErrorCategory.ConnectionError,
             "Check that etcd runs and that the endpoints, port and TLS files of [etcd] are right."),
         Reason.NotPermitted => new(
             "NotPermitted", ErrorCategory.PermissionDenied,
-            "Use a certificate whose name stands in tls.operators of the cluster's configuration (for -AllowDataLoss also in tls.data_loss_operators), or add this one's there, on every host."),
+            "Use a certificate whose name stands in tls.operators of the cluster's configuration (for -AllowDataLoss also in "
+                + "tls.data_loss_operators), or add this one's there, on every host."),
         Reason.StoreFull => new(
             "StoreFull", ErrorCategory.LimitsExceeded,
-            "Make room in etcd: etcdctl compact, etcdctl defrag for each member, then etcdctl alarm disarm. docs/operations.md has the commands."),
+            "Make room in etcd: etcdctl compact, etcdctl defrag for each member, then etcdctl alarm disarm. "
+                + "docs/operations.md has the commands."),
         Reason.NoQuorum => new(
             "NoQuorum", ErrorCategory.ResourceUnavailable,
             "Bring back enough etcd members for a majority; nothing is decided without one."),
@@ -59,7 +62,8 @@ public static class ErrorTable
             "Check the user, its password file and roles, and that the certificate is of the cluster's CA."),
         Reason.LockHeld => new(
             "LockHeld", ErrorCategory.ResourceBusy,
-            "Somebody else is working on the cluster: wait, or ask them. Get-PgCluster shows who holds the lock and who has suspended the cluster; a lock left behind ends with its lease."),
+            "Somebody else is working on the cluster: wait, or ask them. Get-PgCluster shows who holds the lock and who has suspended the "
+                + "cluster; a lock left behind ends with its lease."),
         Reason.LockLost => new(
             "LockLost", ErrorCategory.OperationStopped,
             "The connection to etcd was gone for too long. Look at Get-PgClusterNode and Get-PgPooler, then try again."),
@@ -101,16 +105,19 @@ public static class ErrorTable
             "PreflightFailed", ErrorCategory.InvalidOperation,
             "Nothing was changed. Correct what the message names, then run <cmdlet> again."),
         Reason.PlanStale => new(
-            "PlanStale", ErrorCategory.InvalidOperation, "The cluster changed meanwhile. Look at Get-PgClusterNode and run the command again."),
+            "PlanStale", ErrorCategory.InvalidOperation,
+            "The cluster changed meanwhile. Look at Get-PgClusterNode and run the command again."),
         Reason.StepTimeout => new(
             "StepTimeout", ErrorCategory.OperationTimeout,
             "Look at the step's detail in the report and at that node's log; raise its budget in [failover] if it simply needs longer."),
         Reason.RolledBack => new(
             "RolledBack", ErrorCategory.OperationStopped,
-            "Nothing has changed: what served before serves. Correct what the message or the failed step of the report says and try again."),
+            "Nothing has changed: what served before serves. Correct what the message or the failed step of the report says "
+                + "and try again."),
         Reason.NeedsOperator => new(
             "NeedsOperator", ErrorCategory.InvalidResult,
-            "Look at the report's steps, Get-PgClusterNode and Get-PgPooler before anything else; paused poolers resume by themselves at their expiry."),
+            "Look at the report's steps, Get-PgClusterNode and Get-PgPooler before anything else; paused poolers resume by themselves at "
+                + "their expiry."),
         Reason.ForceRequired => new(
             "ForceRequired", ErrorCategory.InvalidOperation,
             "If the primary will not come back, ask for a forced failover with -Force."),
@@ -139,35 +146,44 @@ public static class ErrorTable
             "StaleDatabase", ErrorCategory.InvalidOperation,
             "Connect to the database that the application was switched to; Get-PgSwitchover names it."),
         Reason.SwitchoverCalledOff => new(
-            "SwitchoverCalledOff", ErrorCategory.OperationStopped, "Get-PgSwitchoverLog says who cancelled it and why; Start-PgSwitchover goes on with what was copied."),
+            "SwitchoverCalledOff", ErrorCategory.OperationStopped,
+            "Get-PgSwitchoverLog says who cancelled it and why; Start-PgSwitchover goes on with what was copied."),
         Reason.VerificationFailed => new(
-            "VerificationFailed", ErrorCategory.InvalidResult, "Nothing was flipped. Find who writes to the target, then Reset-PgSwitchover and start again."),
+            "VerificationFailed", ErrorCategory.InvalidResult,
+            "Nothing was flipped. Find who writes to the target, then Reset-PgSwitchover and start again."),
         Reason.SchemaChanged => new(
-            "SchemaChanged", ErrorCategory.InvalidOperation, "Nothing was flipped. Hold migrations back during a switchover; Test-PgSwitchover -Verbose says how to go on."),
+            "SchemaChanged", ErrorCategory.InvalidOperation,
+            "Nothing was flipped. Hold migrations back during a switchover; Test-PgSwitchover -Verbose says how to go on."),
         Reason.DataRejected => new(
-            "DataRejected", ErrorCategory.InvalidData, "Nothing was flipped. Correct the rows on the source; Start-PgSwitchover goes on with what was copied."),
+            "DataRejected", ErrorCategory.InvalidData,
+            "Nothing was flipped. Correct the rows on the source; Start-PgSwitchover goes on with what was copied."),
         Reason.HostUnreachable => new(
-            "HostUnreachable", ErrorCategory.ConnectionError, "Check that ssh reaches the host without a prompt, then run the command again."),
+            "HostUnreachable", ErrorCategory.ConnectionError,
+            "Check that ssh reaches the host without a prompt, then run the command again."),
         Reason.HostSetupFailed => new(
-            "HostSetupFailed", ErrorCategory.InvalidResult, "Correct the error on the host, then run the command again: it continues the setup."),
+            "HostSetupFailed", ErrorCategory.InvalidResult,
+            "Correct the error on the host, then run the command again: it continues the setup."),
         Reason.NoSuitableNode => new(
             "NoSuitableNode", ErrorCategory.ResourceUnavailable,
             "The message says for each node why not. Allow more lag, wait and ask again, or read from the primary with -ForcePrimary."),
         Reason.NodeNeeded => new(
             "NodeNeeded", ErrorCategory.InvalidOperation,
-            "Move the primary away with Invoke-PgFailover, or bring another standby back first; Suspend-PgClusterNode goes on with -Force."),
+            "Move the primary away with Invoke-PgFailover, or bring another standby back first; "
+                + "Suspend-PgClusterNode goes on with -Force."),
         Reason.NodeNotReady => new(
             "NodeNotReady", ErrorCategory.OperationTimeout,
             "The message says of each node what it lacks; see Get-PgClusterNode and Get-PgNodeHealth, or wait longer with -Timeout."),
         Reason.NotInitialized => new(
             "NotInitialized", ErrorCategory.InvalidOperation,
-            "Initialize-PgCluster -WhatIf says what it would do and what keeps it from doing so; Initialize-PgCluster puts the cluster under management."),
+            "Initialize-PgCluster -WhatIf says what it would do and what keeps it from doing so; Initialize-PgCluster puts the cluster "
+                + "under management."),
         Reason.ForeignAgent => new(
             "ForeignAgent", ErrorCategory.NotImplemented,
             "Replace pgsql-cluster-manager's agent on that node: stop pgcm supervise there and start pgcluster supervise."),
         Reason.ForeignServer => new(
             "ForeignServer", ErrorCategory.InvalidData,
-            "Check host, port and data directory of the node. A data directory that is of no use any more can be moved away; the agent then makes a new copy."),
+            "Check host, port and data directory of the node. A data directory that is of no use any more can be moved away; "
+                + "the agent then makes a new copy."),
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "has no entry"),
     };
 
@@ -175,7 +191,8 @@ public static class ErrorTable
     internal static ErrorRecord ToRecord(Exception exception, object? target = null, string? remedy = null) => exception switch
     {
         PgCmdletException own => own.Record,
-        PgClusterException known => Record(Of(known.Reason), known, known.Report ?? (object?)known.Target ?? target, remedy ?? known.Remedy),
+        PgClusterException known =>
+            Record(Of(known.Reason), known, known.Report ?? (object?)known.Target ?? target, remedy ?? known.Remedy),
         OperationCanceledException or TimeoutException => Record(Of(Reason.StepTimeout), exception, target),
         _ => Record(Of(Reason.Internal), exception, target),
     };
@@ -183,7 +200,8 @@ public static class ErrorTable
     /// <summary>The record, with the name of the cmdlet that writes it in its advice.</summary>
     internal static ErrorRecord For(this ErrorRecord record, PSCmdlet cmdlet)
     {
-        record.ErrorDetails?.RecommendedAction = record.ErrorDetails.RecommendedAction.Replace("<cmdlet>", cmdlet.MyInvocation.MyCommand.Name, StringComparison.Ordinal);
+        record.ErrorDetails?.RecommendedAction = record.ErrorDetails.RecommendedAction.Replace(
+            "<cmdlet>", cmdlet.MyInvocation.MyCommand.Name, StringComparison.Ordinal);
         return record;
     }
 
@@ -191,8 +209,12 @@ public static class ErrorTable
     internal static PgCmdletException Own(ErrorEntry entry, string message, object? target = null, Exception? inner = null) =>
         new(Record(entry, new InvalidOperationException(message, inner), target));
 
-    private static ErrorRecord Record(ErrorEntry entry, Exception exception, object? target, string? remedy = null) => new(exception, entry.Id, entry.Category, target)
-    {
-        ErrorDetails = new ErrorDetails(exception.Message) { RecommendedAction = string.IsNullOrEmpty(remedy) ? entry.RecommendedAction : VisibleText.Of(remedy) },
-    };
+    private static ErrorRecord Record(ErrorEntry entry, Exception exception, object? target, string? remedy = null) =>
+        new(exception, entry.Id, entry.Category, target)
+        {
+            ErrorDetails = new ErrorDetails(exception.Message)
+            {
+                RecommendedAction = string.IsNullOrEmpty(remedy) ? entry.RecommendedAction : VisibleText.Of(remedy)
+            },
+        };
 }

@@ -9,7 +9,9 @@ namespace PgCluster.Cmdlets;
 /// </summary>
 internal sealed class DependencyLoadContext : AssemblyLoadContext
 {
-    /// <summary>What the cmdlets refer to themselves. Nobody else's request is answered: it would hand our copy to another module.</summary>
+    /// <summary>
+    /// What the cmdlets refer to themselves. Nobody else's request is answered: it would hand our copy to another module.
+    /// </summary>
     private static readonly HashSet<string> Entrances = new(StringComparer.Ordinal) { "PgCluster.Client", "PgCluster.Playground" };
 
     // One for the process: a second one would bring a second set of types, and a session of the first would be unknown to it.
@@ -22,8 +24,11 @@ internal sealed class DependencyLoadContext : AssemblyLoadContext
 
     /// <summary>The handler of the shared context's <see cref="AssemblyLoadContext.Resolving"/>.</summary>
     public static Assembly? OnResolving(AssemblyLoadContext context, AssemblyName name) =>
-        // What is not there must not be asked for: our context would pass the question on to the shared one, and that one to here again, until the stack is full.
-        name.Name is { } simple && Entrances.Contains(simple) && File.Exists(PathOf(name)) ? Instance.Value.LoadFromAssemblyName(name) : null;
+        // What is not there must not be asked for: our context would pass the question on to the shared one, and that one to here again,
+        // until the stack is full.
+        name.Name is { } simple && Entrances.Contains(simple) && File.Exists(PathOf(name))
+            ? Instance.Value.LoadFromAssemblyName(name)
+            : null;
 
     /// <inheritdoc/>
     protected override Assembly? Load(AssemblyName assemblyName)

@@ -14,7 +14,9 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     /// <summary>Cancelled by Ctrl+C and whatever else stops the pipeline.</summary>
     protected CancellationToken StopToken => _stop.Token;
 
-    /// <summary>On the pipeline thread, before <see cref="BeginAsync"/>: for what only that thread may do, such as resolving paths.</summary>
+    /// <summary>
+    /// On the pipeline thread, before <see cref="BeginAsync"/>: for what only that thread may do, such as resolving paths.
+    /// </summary>
     protected virtual void PrepareBegin()
     {
     }
@@ -92,7 +94,8 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     {
         _hasEnded = true;
         if (MyInvocation.MyCommand is CmdletInfo { Verb: "Get" or "Test" or "Wait" or "Watch" or "Show" or "Export" or "Disconnect" }
-            && MyInvocation.BoundParameters.GetValueOrDefault("ErrorAction") is ActionPreference.SilentlyContinue or ActionPreference.Ignore)
+            && MyInvocation.BoundParameters.GetValueOrDefault("ErrorAction") is ActionPreference.SilentlyContinue
+                or ActionPreference.Ignore)
         {
             WriteError(error.For(this));
         }

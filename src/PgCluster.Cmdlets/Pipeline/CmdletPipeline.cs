@@ -96,13 +96,16 @@ public sealed class CmdletPipeline : IDisposable
         Refuse: null,
         Always: true));
 
-    /// <summary>Shows progress: the latest of each activity, five times a second at most. Its completion is written by the pipeline.</summary>
+    /// <summary>
+    /// Shows progress: the latest of each activity, five times a second at most. Its completion is written by the pipeline.
+    /// </summary>
     public void Progress(ProgressRecord record)
     {
         lock (_gate)
         {
             // What is shown later must not change under the hands of who wrote it.
-            _progress[record.ActivityId] = new ProgressRecord(record.ActivityId, VisibleText.Of(record.Activity), VisibleText.Of(record.StatusDescription))
+            _progress[record.ActivityId] = new ProgressRecord(
+                record.ActivityId, VisibleText.Of(record.Activity), VisibleText.Of(record.StatusDescription))
             {
                 CurrentOperation = record.CurrentOperation is { } current ? VisibleText.Of(current) : null,
                 ParentActivityId = record.ParentActivityId,
@@ -142,8 +145,8 @@ public sealed class CmdletPipeline : IDisposable
         ShouldProcessAsync(description, warning, caption, isSevere: false);
 
     /// <summary>
-    /// ShouldProcess for a cmdlet whose impact shows only in its plan: what is severe is asked about as if the cmdlet were of high impact, unless -Confirm was
-    /// given or nothing is to be asked.
+    /// ShouldProcess for a cmdlet whose impact shows only in its plan: what is severe is asked about as if the cmdlet were of high impact,
+    /// unless -Confirm was given or nothing is to be asked.
     /// </summary>
     /// <param name="description">What -WhatIf prints.</param>
     /// <param name="warning">What is asked.</param>
@@ -161,24 +164,28 @@ public sealed class CmdletPipeline : IDisposable
             }
 
             var yes = cmdlet.ShouldProcess(description, warning, caption, out var reason);
-            var asksNow = isSevere && !cmdlet.MyInvocation.BoundParameters.ContainsKey("Confirm") && Question.PreferenceOf(cmdlet) == ConfirmImpact.High;
+            var asksNow = isSevere && !cmdlet.MyInvocation.BoundParameters.ContainsKey("Confirm")
+                && Question.PreferenceOf(cmdlet) == ConfirmImpact.High;
             return (yes && (!asksNow || cmdlet.ShouldContinue(warning, caption)), (reason & ShouldProcessReason.WhatIf) != 0);
         });
         return answer ?? throw ErrorTable.Own(
-            ErrorTable.NobodyToAsk, $"{description}: there is nobody to ask, as with -NonInteractive. Give -Confirm:$false to go on without a question.");
+            ErrorTable.NobodyToAsk,
+            $"{description}: there is nobody to ask, as with -NonInteractive. Give -Confirm:$false to go on without a question.");
     }
 
     /// <summary>
-    /// After ShouldProcess has said yes: asks a person before a change that clients feel and that loses nothing, such as a move of the primary.
-    /// Where nobody can answer it goes on, so that a scheduled script needs no -Confirm:$false.
+    /// After ShouldProcess has said yes: asks a person before a change that clients feel and that loses nothing, such as a move of the
+    /// primary. Where nobody can answer it goes on, so that a scheduled script needs no -Confirm:$false.
     /// </summary>
     /// <param name="question">What is asked.</param>
-    public Task<bool> ConfirmDisruptionAsync(string question) => AskAsync(cmdlet => Question.AskIfAttended(cmdlet, VisibleText.Of(question)));
+    public Task<bool> ConfirmDisruptionAsync(string question) =>
+        AskAsync(cmdlet => Question.AskIfAttended(cmdlet, VisibleText.Of(question)));
 
     /// <summary>ShouldContinue: a question that -Confirm:$false does not answer.</summary>
     /// <param name="query">The question.</param>
     /// <param name="caption">Its title.</param>
-    public Task<bool> ShouldContinueAsync(string query, string caption) => AskAsync(cmdlet => cmdlet.ShouldContinue(VisibleText.Of(query), caption));
+    public Task<bool> ShouldContinueAsync(string query, string caption) =>
+        AskAsync(cmdlet => cmdlet.ShouldContinue(VisibleText.Of(query), caption));
 
     /// <inheritdoc/>
     public void Dispose() => _queue.Dispose();
@@ -197,8 +204,8 @@ public sealed class CmdletPipeline : IDisposable
     }
 
     /// <summary>
-    /// Serves the queue on the pipeline thread until the work is over. When PowerShell throws at a write (-ErrorAction Stop, a consumer that has
-    /// enough, Ctrl+C) the work is cancelled and waited for, and the exception is returned.
+    /// Serves the queue on the pipeline thread until the work is over. When PowerShell throws at a write (-ErrorAction Stop, a consumer
+    /// that has enough, Ctrl+C) the work is cancelled and waited for, and the exception is returned.
     /// </summary>
     internal ExceptionDispatchInfo? Pump()
     {
@@ -296,7 +303,9 @@ public sealed class CmdletPipeline : IDisposable
                 return Timeout.Infinite;
             }
 
-            return _anyProgress ? (int)Math.Max(0, Math.Ceiling((ProgressInterval - _time.GetElapsedTime(_lastProgress)).TotalMilliseconds)) : 0;
+            return _anyProgress
+                ? (int)Math.Max(0, Math.Ceiling((ProgressInterval - _time.GetElapsedTime(_lastProgress)).TotalMilliseconds))
+                : 0;
         }
     }
 
@@ -336,7 +345,8 @@ public sealed class CmdletPipeline : IDisposable
         foreach (var record in _shown.Values.Where(r => r.RecordType != ProgressRecordType.Completed))
         {
             // A new record: the one shown before may be kept by whoever collects them.
-            cmdlet.WriteProgress(new ProgressRecord(record.ActivityId, record.Activity, record.StatusDescription) { RecordType = ProgressRecordType.Completed });
+            cmdlet.WriteProgress(new ProgressRecord(
+                record.ActivityId, record.Activity, record.StatusDescription) { RecordType = ProgressRecordType.Completed });
         }
 
         _shown.Clear();

@@ -7,21 +7,28 @@ namespace PgCluster.Cmdlets;
 internal static class Question
 {
     /// <summary>
-    /// True where a question would be asked on a console whose input is no terminal: an open pipe would let it wait for ever, and an empty line would count as yes.
+    /// True where a question would be asked on a console whose input is no terminal: an open pipe would let it wait for ever, and an empty
+    /// line would count as yes.
     /// </summary>
     /// <param name="cmdlet">Who asks.</param>
     /// <param name="isSevere">Whether it asks as one of high impact, whatever it is declared as.</param>
-    public static bool IsInVain(PSCmdlet cmdlet, bool isSevere) => cmdlet.Host.Name == "ConsoleHost" && IsAsked(cmdlet, isSevere) && IsInputRedirected(cmdlet);
+    public static bool IsInVain(PSCmdlet cmdlet, bool isSevere) =>
+        cmdlet.Host.Name == "ConsoleHost" && IsAsked(cmdlet, isSevere) && IsInputRedirected(cmdlet);
 
     /// <summary>$ConfirmPreference: the least impact that is asked about.</summary>
     public static ConfirmImpact PreferenceOf(PSCmdlet cmdlet) =>
-        LanguagePrimitives.TryConvertTo<ConfirmImpact>(cmdlet.GetVariableValue("ConfirmPreference"), out var preference) ? preference : ConfirmImpact.High;
+        LanguagePrimitives.TryConvertTo<ConfirmImpact>(cmdlet.GetVariableValue("ConfirmPreference"), out var preference)
+            ? preference
+            : ConfirmImpact.High;
 
-    /// <summary>Asks as a cmdlet of high impact does, unless ShouldProcess has asked already or nobody can answer; false when the answer is no.</summary>
+    /// <summary>
+    /// Asks as a cmdlet of high impact does, unless ShouldProcess has asked already or nobody can answer; false when the answer is no.
+    /// </summary>
     public static bool AskIfAttended(PSCmdlet cmdlet, string question)
     {
         // A background job would block until somebody receives it, and its host cannot be told from that of a remote session.
-        if (Given(cmdlet, "Confirm") is not null || PreferenceOf(cmdlet) != ConfirmImpact.High || cmdlet.Host.Name == "ServerRemoteHost" || IsInVain(cmdlet, isSevere: true))
+        if (Given(cmdlet, "Confirm") is not null || PreferenceOf(cmdlet) != ConfirmImpact.High || cmdlet.Host.Name == "ServerRemoteHost"
+            || IsInVain(cmdlet, isSevere: true))
         {
             return true;
         }
@@ -30,7 +37,8 @@ internal static class Question
         {
             return cmdlet.ShouldContinue(question, cmdlet.MyInvocation.MyCommand.Name);
         }
-        catch (Exception e) when (e is System.Management.Automation.Host.HostException or PSInvalidOperationException or NotImplementedException)
+        catch (Exception e)
+            when (e is System.Management.Automation.Host.HostException or PSInvalidOperationException or NotImplementedException)
         {
             // That is how -NonInteractive and hosts without a user say so.
             return true;
@@ -44,7 +52,9 @@ internal static class Question
             return false;
         }
 
-        var impact = isSevere ? ConfirmImpact.High : cmdlet.GetType().GetCustomAttribute<CmdletAttribute>()?.ConfirmImpact ?? ConfirmImpact.Medium;
+        var impact = isSevere
+            ? ConfirmImpact.High
+            : cmdlet.GetType().GetCustomAttribute<CmdletAttribute>()?.ConfirmImpact ?? ConfirmImpact.Medium;
         return Given(cmdlet, "Confirm") ?? (PreferenceOf(cmdlet) is var preference and not ConfirmImpact.None && impact >= preference);
     }
 

@@ -2,7 +2,9 @@ using PgCluster.Client;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>The clusters that can be named without a path: the TOML files of the user's configuration folder and of the machine's.</summary>
+/// <summary>
+/// The clusters that can be named without a path: the TOML files of the user's configuration folder and of the machine's.
+/// </summary>
 internal static class ClusterCatalog
 {
     /// <summary>The user's folder, then the machine's.</summary>
@@ -11,7 +13,8 @@ internal static class ClusterCatalog
         Path.Combine(
             Environment.GetEnvironmentVariable("XDG_CONFIG_HOME") is { Length: > 0 } home ? home
             : OperatingSystem.IsWindows() ? Environment.GetFolderPath(Environment.SpecialFolder.ApplicationData)
-            : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile, Environment.SpecialFolderOption.DoNotVerify), ".config"),
+            : Path.Combine(
+                Environment.GetFolderPath(Environment.SpecialFolder.UserProfile, Environment.SpecialFolderOption.DoNotVerify), ".config"),
             "pgcluster"),
         .. OperatingSystem.IsWindows() ? [] : (string[])["/etc/pgcluster"],
     ];
@@ -41,12 +44,15 @@ internal static class ClusterCatalog
             [var only] => only.File,
             [] => throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"No cluster '{name}' was found in {string.Join(" or ", Folders)}{(known.Count > 0 ? $"; there are {string.Join(", ", known.Select(k => k.Name).Distinct())}" : "")}.")
+                $"No cluster '{name}' was found in "
+                    + $"{string.Join(" or ", Folders)}"
+                    + $"{(known.Count > 0 ? $"; there are {string.Join(", ", known.Select(k => k.Name).Distinct())}" : "")}.")
             {
                 Target = name,
                 Remedy = $"Give the path of its configuration file, or copy that file into {Folders[0]}.",
             },
-            var several => throw new PgClusterException(Reason.InvalidConfiguration, $"More than one cluster is named '{name}': {string.Join(", ", several.Select(k => k.File))}.")
+            var several => throw new PgClusterException(
+                Reason.InvalidConfiguration, $"More than one cluster is named '{name}': {string.Join(", ", several.Select(k => k.File))}.")
             {
                 Target = name,
                 Remedy = "Give the name or the path of one of these files.",

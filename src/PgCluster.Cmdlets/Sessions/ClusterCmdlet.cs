@@ -37,10 +37,12 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     private protected ClusterConnection Cluster => Session.Use();
 
     /// <summary>
-    /// <paramref name="names"/>, or none when the record at hand is a cluster or a playground: its property Name is then that of the cluster,
-    /// which would be taken for the name of something in it. A node that is piped in with its cluster's file is a node all the same.
+    /// <paramref name="names"/>, or none when the record at hand is a cluster or a playground: its property Name is then that of the
+    /// cluster, which would be taken for the name of something in it. A node that is piped in with its cluster's file is a node all the
+    /// same.
     /// </summary>
-    private protected string[]? NamesBelow(string[]? names) => _recordIsCluster && names is [var name] && name == Session.Cluster ? null : names;
+    private protected string[]? NamesBelow(string[]? names) =>
+        _recordIsCluster && names is [var name] && name == Session.Cluster ? null : names;
 
     /// <summary>True when an error of one record that is piped in says nothing of those behind it: they are done all the same.</summary>
     private protected virtual bool GoesOnAfterError => false;
@@ -112,27 +114,41 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         return session;
     }
 
-    /// <summary>The nodes that <paramref name="names"/> match, as the cluster spells them; an exact name that matches none is thrown before any node is touched.</summary>
+    /// <summary>
+    /// The nodes that <paramref name="names"/> match, as the cluster spells them; an exact name that matches none is thrown before any node
+    /// is touched.
+    /// </summary>
     private protected async Task<List<string>> NodesNamedAsync(string[]? names, CancellationToken cancellationToken)
     {
         var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), names, n => n);
         return missing is [var unknown, ..] ? throw NoSuchNode(unknown) : found;
     }
 
-    /// <summary>Does something for each node that <paramref name="names"/> match. One exact name is not looked up: the operation knows better what is wrong with it.</summary>
+    /// <summary>
+    /// Does something for each node that <paramref name="names"/> match. One exact name is not looked up: the operation knows better what
+    /// is wrong with it.
+    /// </summary>
     private protected async Task EachNodeAsync(string[] names, Func<string, Task> action, CancellationToken cancellationToken)
     {
-        foreach (var name in names is [var only] && !WildcardPattern.ContainsWildcardCharacters(only) ? [Spelled(only)] : await NodesNamedAsync(names, cancellationToken))
+        foreach (var name in names is [var only] && !WildcardPattern.ContainsWildcardCharacters(only)
+            ? [Spelled(only)]
+            : await NodesNamedAsync(names, cancellationToken))
         {
             await action(name);
         }
     }
 
     /// <summary>A node's name as the cluster spells it; as typed when the session knows no such node.</summary>
-    private protected string Spelled(string typed) => Session.Nodes.Contains(typed) ? typed : Session.Nodes.FirstOrDefault(n => n.Equals(typed, StringComparison.OrdinalIgnoreCase), typed);
+    private protected string Spelled(string typed) =>
+        Session.Nodes.Contains(typed)
+            ? typed
+            : Session.Nodes.FirstOrDefault(n => n.Equals(typed, StringComparison.OrdinalIgnoreCase), typed);
 
     private protected PgClusterException NoSuchNode(string name) =>
-        new(Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.") { Target = name };
+        new(Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.")
+        {
+            Target = name
+        };
 
     /// <summary>A row with one more property, for the heading of its view.</summary>
     private protected static PSObject Noted(object row, string name, object value)
@@ -163,11 +179,16 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         return _file is null ? Verified(OpenOwn(file)) : OpenOwn(file);
     }
 
-    private bool IsOfRecord(PgClusterSession? session) => _recordOf is null || string.Equals(session?.Cluster, _recordOf, StringComparison.OrdinalIgnoreCase);
+    private bool IsOfRecord(PgClusterSession? session) =>
+        _recordOf is null || string.Equals(session?.Cluster, _recordOf, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Nobody named the cluster, and its namesake in another one must not be taken for what was piped in.</summary>
     private PgClusterSession Verified(PgClusterSession session) => IsOfRecord(session)
         ? session
         : throw new PgClusterException(
-            Reason.InvalidArgument, $"What is piped in belongs to cluster '{_recordOf}', and '{session.Cluster}' is connected: give -Connection or -ConfigFile.") { Target = _recordOf };
+            Reason.InvalidArgument,
+            $"What is piped in belongs to cluster '{_recordOf}', and '{session.Cluster}' is connected: give -Connection or -ConfigFile.")
+        {
+            Target = _recordOf
+        };
 }

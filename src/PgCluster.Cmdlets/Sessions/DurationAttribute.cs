@@ -4,7 +4,8 @@ using System.Management.Automation;
 namespace PgCluster.Cmdlets;
 
 /// <summary>
-/// Lets a parameter take a duration as people type it: 30, '30', 30s, 5m, 1m30s, 00:05:00 or a TimeSpan. Without it PowerShell makes five days of '5' and half a microsecond of 5.
+/// Lets a parameter take a duration as people type it: 30, '30', 30s, 5m, 1m30s, 00:05:00 or a TimeSpan. Without it PowerShell makes five
+/// days of '5' and half a microsecond of 5.
 /// </summary>
 [AttributeUsage(AttributeTargets.Property)]
 public sealed class DurationAttribute : ArgumentTransformationAttribute
@@ -33,7 +34,10 @@ public sealed class DurationAttribute : ArgumentTransformationAttribute
 
         // PowerShell takes 30s and 30d for numbers, and keeps what was typed: a letter at its end is a unit.
         var typed = value!.ToString() ?? "";
-        var text = plain is string || (typed.Length > 0 && char.IsLetter(typed[^1])) ? typed : Convert.ToDecimal(plain, CultureInfo.InvariantCulture).ToString(CultureInfo.InvariantCulture);
-        return DurationText.TryReadTyped(text) ?? throw new ArgumentTransformationMetadataException($"'{text}' is no duration; {DurationText.Expected}.");
+        var text = plain is string || (typed.Length > 0 && char.IsLetter(typed[^1]))
+            ? typed
+            : Convert.ToDecimal(plain, CultureInfo.InvariantCulture).ToString(CultureInfo.InvariantCulture);
+        return DurationText.TryReadTyped(text)
+            ?? throw new ArgumentTransformationMetadataException($"'{text}' is no duration; {DurationText.Expected}.");
     }
 }

@@ -19,7 +19,8 @@ internal static class NamePattern
         var patterns = names.Select(n => new WildcardPattern(n, WildcardOptions.IgnoreCase | WildcardOptions.CultureInvariant)).ToArray();
         var missing = names.Where((name, i) =>
             !WildcardPattern.ContainsWildcardCharacters(name) && !items.Any(item => patterns[i].IsMatch(nameOf(item))));
-        return ([.. items.Where(item => patterns.Any(p => p.IsMatch(nameOf(item))))], [.. missing.Distinct(StringComparer.OrdinalIgnoreCase)]);
+        return ([.. items.Where(item => patterns.Any(p => p.IsMatch(nameOf(item))))],
+            [.. missing.Distinct(StringComparer.OrdinalIgnoreCase)]);
     }
 
     /// <summary>The same where a name that matches nothing ends the command; <paramref name="what"/> says what the items are.</summary>
@@ -27,7 +28,11 @@ internal static class NamePattern
     {
         var (found, missing) = Select(items, names, nameOf);
         return missing is [var name, ..]
-            ? throw new PgClusterException(reason, $"No {what} is named '{name}'; there are {string.Join(", ", items.Select(nameOf).DefaultIfEmpty("none"))}.") { Target = name }
+            ? throw new PgClusterException(
+                reason, $"No {what} is named '{name}'; there are {string.Join(", ", items.Select(nameOf).DefaultIfEmpty("none"))}.")
+            {
+                Target = name
+            }
             : found;
     }
 }

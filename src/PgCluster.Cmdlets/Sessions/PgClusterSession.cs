@@ -2,7 +2,9 @@ using PgCluster.Client;
 
 namespace PgCluster;
 
-/// <summary>A cluster opened by <c>Connect-PgCluster</c>, until <c>Disconnect-PgCluster</c>. Safe to use from several runspaces at a time.</summary>
+/// <summary>
+/// A cluster opened by <c>Connect-PgCluster</c>, until <c>Disconnect-PgCluster</c>. Safe to use from several runspaces at a time.
+/// </summary>
 public sealed class PgClusterSession
 {
     private static int _lastId;

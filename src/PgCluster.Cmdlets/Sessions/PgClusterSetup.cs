@@ -6,7 +6,8 @@ namespace PgCluster;
 /// <param name="ConfigFile">The configuration file, for <c>Connect-PgCluster</c>.</param>
 /// <param name="PasswordFile">The libpq password file of the roles that were created.</param>
 /// <param name="Report">The steps and their times.</param>
-public sealed record PgClusterSetup(PgClusterSession Session, string ConnectionString, string ConfigFile, string PasswordFile, OperationReport Report)
+public sealed record PgClusterSetup(
+    PgClusterSession Session, string ConnectionString, string ConfigFile, string PasswordFile, OperationReport Report)
 {
     /// <summary>The cluster's name.</summary>
     public string Cluster => Session.Cluster;

@@ -79,7 +79,10 @@ internal sealed class RunspaceSessions
         }
     }
 
-    /// <summary>Notes the cluster of the record that is being bound; null when it names none. To be called on the pipeline thread, as its counterpart.</summary>
+    /// <summary>
+    /// Notes the cluster of the record that is being bound; null when it names none. To be called on the pipeline thread, as its
+    /// counterpart.
+    /// </summary>
     public void NotePipedCluster(string? cluster) => _pipedCluster = cluster;
 
     /// <summary>The cluster of the record that was bound last, once.</summary>

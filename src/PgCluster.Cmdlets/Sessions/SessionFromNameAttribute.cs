@@ -11,12 +11,16 @@ public sealed class SessionFromNameAttribute : ArgumentTransformationAttribute
     {
         if ((inputData is PSObject wrapped ? wrapped.BaseObject : inputData) is not string name)
         {
-            // PowerShell shows every record of the pipeline here before it looks at its properties: the only place where a cmdlet learns whose it is.
-            RunspaceSessions.Current.NotePipedCluster(inputData is null ? null : PSObject.AsPSObject(inputData).Properties["Cluster"]?.Value as string);
+            // PowerShell shows every record of the pipeline here before it looks at its properties: the only place where a cmdlet learns
+            // whose it is.
+            RunspaceSessions.Current.NotePipedCluster(
+                inputData is null ? null : PSObject.AsPSObject(inputData).Properties["Cluster"]?.Value as string);
             return inputData;
         }
 
         return RunspaceSessions.Current.Open.FirstOrDefault(s => string.Equals(s.Cluster, name, StringComparison.OrdinalIgnoreCase))
-            ?? throw new ArgumentTransformationMetadataException($"No cluster '{name}' is connected in this runspace; Connect-PgCluster opens one. Text that is piped in names a cluster: give nodes, poolers and daemons to -Name.");
+            ?? throw new ArgumentTransformationMetadataException(
+                $"No cluster '{name}' is connected in this runspace; Connect-PgCluster opens one. Text that is piped in names a cluster: "
+                    + $"give nodes, poolers and daemons to -Name.");
     }
 }

@@ -70,8 +70,12 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
         foreach (DictionaryEntry entry in Limit ?? [])
         {
             var name = Convert.ToString(entry.Key, CultureInfo.InvariantCulture)!;
-            var property = typeof(SwitchoverLimits).GetProperties().FirstOrDefault(p => p.CanWrite && p.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
-                ?? throw Wrong(name, $"is not one of {string.Join(", ", typeof(SwitchoverLimits).GetProperties().Where(p => p.CanWrite).Select(p => p.Name))}");
+            var property = typeof(SwitchoverLimits).GetProperties()
+                .FirstOrDefault(p => p.CanWrite && p.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
+                ?? throw Wrong(
+                    name,
+                    $"is not one of "
+                        + $"{string.Join(", ", typeof(SwitchoverLimits).GetProperties().Where(p => p.CanWrite).Select(p => p.Name))}");
             var given = entry.Value is PSObject wrapped ? wrapped.BaseObject : entry.Value;
             try
             {
@@ -81,14 +85,19 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
                 limits = limits with { };
                 property.SetValue(limits, value);
             }
-            catch (Exception e) when (e is FormatException or InvalidCastException or OverflowException or ArgumentTransformationMetadataException)
+            catch (Exception e)
+                when (e is FormatException or InvalidCastException or OverflowException or ArgumentTransformationMetadataException)
             {
-                throw Wrong(name, $"takes {(property.PropertyType == typeof(TimeSpan) ? "a time such as 5 (seconds), 500ms or 1m30s" : "a number")}, not '{given}'");
+                throw Wrong(
+                    name,
+                    $"takes {(property.PropertyType == typeof(TimeSpan) ? "a time such as 5 (seconds), 500ms or 1m30s" : "a number")}, "
+                        + $"not '{given}'");
             }
         }
 
         return limits;
     }
 
-    private static PgClusterException Wrong(string name, string what) => new(Reason.InvalidArgument, $"The limit '{name}' {what}.") { Target = name };
+    private static PgClusterException Wrong(string name, string what) =>
+        new(Reason.InvalidArgument, $"The limit '{name}' {what}.") { Target = name };
 }

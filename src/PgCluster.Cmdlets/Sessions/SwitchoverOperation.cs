@@ -1,8 +1,8 @@
 namespace PgCluster;
 
 /// <summary>
-/// A switchover that runs in the background of this process. It ends with the process: until the flip the source stays in charge, and the next run goes on
-/// with what was copied.
+/// A switchover that runs in the background of this process. It ends with the process: until the flip the source stays in charge, and the
+/// next run goes on with what was copied.
 /// </summary>
 public sealed class SwitchoverOperation : IOperationObserver, IProgress<SwitchoverProgress>, IDisposable
 {

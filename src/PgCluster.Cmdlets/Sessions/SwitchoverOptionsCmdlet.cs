@@ -7,7 +7,8 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
 {
     private static readonly string[] OptionNames =
     [
-        nameof(Engine), nameof(Stop), nameof(Schema), nameof(ExcludeTable), nameof(CopySchema), nameof(TruncateTarget), nameof(Verify), nameof(Jobs), nameof(MaxLag),
+        nameof(Engine), nameof(Stop), nameof(Schema), nameof(ExcludeTable), nameof(CopySchema), nameof(TruncateTarget), nameof(Verify),
+        nameof(Jobs), nameof(MaxLag),
         nameof(NoWayBack), nameof(CopyRoles), nameof(SourceUriForTarget), nameof(TargetUriForSource), nameof(NoOwner), nameof(Accept),
     ];
 

@@ -1,8 +1,8 @@
 namespace PgCluster.Core.Operations;
 
 /// <summary>
-/// Waking up costs an idle daemon more than what it does then. So its loops wake together, at the half seconds of the machine's steady clock;
-/// those that count in whole seconds, at the whole ones.
+/// Waking up costs an idle daemon more than what it does then. So its loops wake together, at the half seconds of the machine's steady
+/// clock; those that count in whole seconds, at the whole ones.
 /// </summary>
 internal static class Beat
 {

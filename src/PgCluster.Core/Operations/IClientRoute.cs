@@ -1,19 +1,21 @@
 namespace PgCluster.Core.Operations;
 
 /// <summary>
-/// The way clients take to their database, and how to lead it to another one without an error on their side. The order is: prepare, stop, flip the
-/// pointer in the source database, switch, release. Each call returns what a report says of it. Errors are <see cref="PgClusterException"/>.
-/// Disposing releases what was not released.
+/// The way clients take to their database, and how to lead it to another one without an error on their side. The order is: prepare, stop,
+/// flip the pointer in the source database, switch, release. Each call returns what a report says of it. Errors are
+/// <see cref="PgClusterException"/>. Disposing releases what was not released.
 /// </summary>
 internal interface IClientRoute : IAsyncDisposable
 {
     /// <summary>
-    /// Cancelled when the promise of <see cref="StopAsync"/> can no longer be relied on: a flip that is not committed by then must not be tried.
+    /// Cancelled when the promise of <see cref="StopAsync"/> can no longer be relied on: a flip that is not committed by then must not be
+    /// tried.
     /// </summary>
     CancellationToken StopLost => CancellationToken.None;
 
     /// <summary>
-    /// Announces the move, keeps others from changing the route meanwhile, and proves that everyone on it could follow. Clients notice nothing.
+    /// Announces the move, keeps others from changing the route meanwhile, and proves that everyone on it could follow. Clients notice
+    /// nothing.
     /// </summary>
     Task<string> PrepareAsync(CancellationToken cancellationToken);
 
@@ -24,8 +26,8 @@ internal interface IClientRoute : IAsyncDisposable
     Task<string> SwitchAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Lets clients go on, wherever the route leads now, and others change it. Before <see cref="SwitchAsync"/> it is the undo: the announcement is taken
-    /// back, so the pointer must not be flipped.
+    /// Lets clients go on, wherever the route leads now, and others change it. Before <see cref="SwitchAsync"/> it is the undo: the
+    /// announcement is taken back, so the pointer must not be flipped.
     /// </summary>
     Task<string> ReleaseAsync(CancellationToken cancellationToken);
 }

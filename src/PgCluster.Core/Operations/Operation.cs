@@ -63,8 +63,10 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     {
         if (nodes is not { Count: 0 })
         {
-            var shown = new PlanStep(_steps.Count + 1, name, text, string.Join(",", nodes ?? []), budget.TotalSeconds, undo.Text ?? "", pointOfNoReturn);
-            _steps.Add(new OperationStep(shown, run) { UndoAsync = undo.Run, FinallyAsync = atEnd, TriesAgain = triesAgain, IsLasting = lasting });
+            var shown = new PlanStep(
+                _steps.Count + 1, name, text, string.Join(",", nodes ?? []), budget.TotalSeconds, undo.Text ?? "", pointOfNoReturn);
+            _steps.Add(
+                new OperationStep(shown, run) { UndoAsync = undo.Run, FinallyAsync = atEnd, TriesAgain = triesAgain, IsLasting = lasting });
         }
     }
 

@@ -38,7 +38,8 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
 
             begun.Push(step);
             var failure = await run.TryAsync(
-                step.Plan, StepPhase.Run, committed && step.TriesAgain ? Persistently(step.RunAsync) : step.RunAsync, TimeSpan.FromSeconds(step.Plan.BudgetSeconds),
+                step.Plan, StepPhase.Run, committed && step.TriesAgain ? Persistently(step.RunAsync) : step.RunAsync,
+                TimeSpan.FromSeconds(step.Plan.BudgetSeconds),
                 committed ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
 
             if (step.Plan.PointOfNoReturn && failure is { IsUndoSafe: true })
@@ -55,12 +56,14 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
         {
             if (error is not null && !committed && step.UndoAsync is { } undo)
             {
-                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Undo, undo, undoBudget, CancellationToken.None).ConfigureAwait(false) is not null;
+                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Undo, undo, undoBudget, CancellationToken.None)
+                    .ConfigureAwait(false) is not null;
             }
 
             if (step.FinallyAsync is { } last)
             {
-                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Release, last, undoBudget, CancellationToken.None).ConfigureAwait(false) is not null;
+                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Release, last, undoBudget, CancellationToken.None)
+                    .ConfigureAwait(false) is not null;
             }
         }
 
@@ -83,7 +86,8 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
             {
                 return await action(cancellationToken).ConfigureAwait(false);
             }
-            catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum or Reason.AgentUnreachable or Reason.PoolerUnreachable)
+            catch (PgClusterException e)
+                when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum or Reason.AgentUnreachable or Reason.PoolerUnreachable)
             {
                 silence = e;
             }
@@ -130,7 +134,8 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
             catch (OperationCanceledException e) when (budgetSource.IsOver)
             {
                 failure = new PgClusterException(
-                    Reason.StepTimeout, $"step '{step.Name}' did not finish within {budget.TotalSeconds:0.###} s", e) { Target = step.Node };
+                    Reason.StepTimeout, $"step '{step.Name}' did not finish within {budget.TotalSeconds:0.###} s",
+                    e) { Target = step.Node };
             }
             catch (PgClusterException e)
             {
@@ -144,7 +149,8 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
             }
 
             var report = new StepReport(
-                step.Name, phase, step.Node, started.TotalSeconds, (Elapsed - started).TotalSeconds, failure is null, failure?.Message ?? detail);
+                step.Name, phase, step.Node, started.TotalSeconds, (Elapsed - started).TotalSeconds, failure is null,
+                failure?.Message ?? detail);
             Steps.Add(report);
             observer?.StepFinished(report);
             return failure;
@@ -161,7 +167,8 @@ internal delegate Task<string> StepAction(CancellationToken cancellationToken);
 internal sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
 {
     /// <summary>
-    /// True when it is tried again after the point of no return, until its budget is over, while the store, an agent or a pooler does not answer: it does the same each time, and no client waits for it.
+    /// True when it is tried again after the point of no return, until its budget is over, while the store, an agent or a pooler does not
+    /// answer: it does the same each time, and no client waits for it.
     /// </summary>
     public bool TriesAgain { get; init; }
 

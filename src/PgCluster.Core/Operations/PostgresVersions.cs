@@ -14,12 +14,15 @@ internal static class PostgresVersions
 
     /// <summary>The major version in "17", "17.5" or "19beta1"; null when there is none.</summary>
     public static int? MajorOf(string? version) =>
-        int.TryParse(string.Concat((version ?? "").TakeWhile(char.IsAsciiDigit)), CultureInfo.InvariantCulture, out var major) ? major : null;
+        int.TryParse(string.Concat((version ?? "").TakeWhile(char.IsAsciiDigit)), CultureInfo.InvariantCulture, out var major)
+            ? major
+            : null;
 
     /// <summary>The warning for a version newer than those tested; null for any other, and for an unknown one.</summary>
     public static string? Warning(int? major) => major > NewestTested
         ? string.Create(
             CultureInfo.InvariantCulture,
-            $"PostgreSQL {major} is newer than the versions that this release of PgCluster is tested with ({OldestTested} to {NewestTested})")
+            $"PostgreSQL {major} is newer than the versions that this release of PgCluster is tested with ({OldestTested} to "
+                + $"{NewestTested})")
         : null;
 }

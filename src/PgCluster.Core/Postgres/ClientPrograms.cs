@@ -23,14 +23,16 @@ internal static class ClientPrograms
             .Where(File.Exists);
 
     /// <summary>Path of another program of the same installation.</summary>
-    public static string Beside(string path, string program) => Path.Combine(Path.GetDirectoryName(path)!, program + Path.GetExtension(path));
+    public static string Beside(string path, string program) =>
+        Path.Combine(Path.GetDirectoryName(path)!, program + Path.GetExtension(path));
 
     // On macOS: Homebrew on Apple silicon and on Intel, Postgres.app, and EDB's installer.
     private static (string Parent, string Pattern)[] Installations(OSPlatform platform) =>
         platform == OSPlatform.Windows ? [("PostgreSQL", "*")]
         : platform == OSPlatform.OSX ?
         [
-            ("opt/homebrew/opt", "postgresql*"), ("opt/homebrew/opt", "libpq*"), ("usr/local/opt", "postgresql*"), ("usr/local/opt", "libpq*"),
+            ("opt/homebrew/opt", "postgresql*"), ("opt/homebrew/opt", "libpq*"), ("usr/local/opt", "postgresql*"),
+            ("usr/local/opt", "libpq*"),
             ("Applications/Postgres.app/Contents/Versions", "*"), ("Library/PostgreSQL", "*"),
         ]
         : [.. PostgresBinaries.Layouts.Select(layout => (layout.Parent.TrimStart('/'), layout.Prefix + "*"))];

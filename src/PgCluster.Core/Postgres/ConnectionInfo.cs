@@ -2,7 +2,10 @@ using System.Text;
 
 namespace PgCluster.Core.Postgres;
 
-/// <summary>libpq's connection string, as primary_conninfo has it: keywords and values, or a URI, which becomes such. Order is kept; the last of a repeated keyword counts.</summary>
+/// <summary>
+/// libpq's connection string, as primary_conninfo has it: keywords and values, or a URI, which becomes such. Order is kept; the last of a
+/// repeated keyword counts.
+/// </summary>
 internal sealed class ConnectionInfo
 {
     private static readonly string[] Uris = ["postgresql://", "postgres://"];
@@ -123,15 +126,24 @@ internal sealed class ConnectionInfo
 
     public override string ToString() => string.Join(' ', _pairs.Select(pair => $"{pair.Key}={Quote(pair.Value)}"));
 
-    /// <summary>What user:password@host:port/dbname?keyword=value&amp;… says beyond host and port, which whoever reads it has from elsewhere.</summary>
+    /// <summary>
+    /// What user:password@host:port/dbname?keyword=value&amp;… says beyond host and port, which whoever reads it has from elsewhere.
+    /// </summary>
     private static ConnectionInfo FromUri(string text)
     {
         var (before, query) = Cut(text, '?');
         var (authority, database) = Cut(before, '/');
         var (user, password) = Cut(authority[..Math.Max(0, authority.LastIndexOf('@'))], ':');
         IEnumerable<(string Keyword, string Value)> pairs =
-            [("user", user), ("password", password), ("dbname", database), .. query.Split('&').Select(parameter => Cut(parameter, '=')).Select(p => p == ("ssl", "true") ? ("sslmode", "require") : p)];
-        return new ConnectionInfo([.. pairs.Where(p => p.Value.Length > 0).Select(p => KeyValuePair.Create(Uri.UnescapeDataString(p.Keyword), Uri.UnescapeDataString(p.Value)))]);
+            [
+                ("user", user), ("password", password), ("dbname", database),
+                .. query.Split('&').Select(parameter => Cut(parameter, '=')).Select(p => p == ("ssl", "true") ? ("sslmode", "require") : p)
+            ];
+        return new ConnectionInfo(
+            [
+                .. pairs.Where(p => p.Value.Length > 0)
+                    .Select(p => KeyValuePair.Create(Uri.UnescapeDataString(p.Keyword), Uri.UnescapeDataString(p.Value)))
+            ]);
     }
 
     /// <summary>Splits at the first occurrence; without one, the second part is empty.</summary>

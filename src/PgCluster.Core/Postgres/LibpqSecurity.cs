@@ -2,7 +2,9 @@ using Npgsql;
 
 namespace PgCluster.Core.Postgres;
 
-/// <summary>libpq's rules for TLS and for the permitted authentication methods, as settings of the driver, whose own rules differ.</summary>
+/// <summary>
+/// libpq's rules for TLS and for the permitted authentication methods, as settings of the driver, whose own rules differ.
+/// </summary>
 internal sealed class LibpqSecurity
 {
     private const string SystemRoots = "system";
@@ -70,7 +72,8 @@ internal sealed class LibpqSecurity
     private bool HasCertificate => _parameters["sslcertmode"] != "disable" && File.Exists(CertificateFile);
 
     // Where libpq wants sslrootcert=system, earlier versions accepted verify-full alone. It is as safe: the host name is checked.
-    private bool TrustsSystem => UsesSystemRoots || (Asked == SslMode.VerifyFull && _parameters["sslrootcert"] is null && !File.Exists(RootFile));
+    private bool TrustsSystem =>
+        UsesSystemRoots || (Asked == SslMode.VerifyFull && _parameters["sslrootcert"] is null && !File.Exists(RootFile));
 
     /// <summary>require_auth in the driver's words. SSPI stands in for a list of OAuth alone, which must not become empty.</summary>
     internal static string? ToDriverMethods(string? methods)
@@ -80,7 +83,9 @@ internal sealed class LibpqSecurity
         return known is null ? null : known.Length > 0 ? string.Join(',', known) : methods![0] == '!' ? "!SSPI" : "SSPI";
     }
 
-    /// <summary>Why libpq would not connect with the files as they are now, or why the driver cannot do the same; null when it can.</summary>
+    /// <summary>
+    /// Why libpq would not connect with the files as they are now, or why the driver cannot do the same; null when it can.
+    /// </summary>
     internal string? FindObstacle()
     {
         var environment = _parameters.Environment;
@@ -92,12 +97,14 @@ internal sealed class LibpqSecurity
 
         if (Verifies && !UsesSystemRoots && File.Exists(environment.InFolder("root.crl")))
         {
-            return $"the certificate revocation list {environment.InFolder("root.crl")} cannot be checked; move it away to connect without it";
+            return $"the certificate revocation list {environment.InFolder("root.crl")} cannot be checked; "
+                + $"move it away to connect without it";
         }
 
         if (Mode != SslMode.Disable && !HasCertificate && DriverDefault("PGSSLCERT", "postgresql.crt") is { } other)
         {
-            return $"the connection is to use no client certificate, but the driver would load {other}; unset PGSSLCERT or move the file away";
+            return $"the connection is to use no client certificate, but the driver would load {other}; "
+                + $"unset PGSSLCERT or move the file away";
         }
 
         if (Verifies && TrustsSystem && DriverDefault("PGSSLROOTCERT", "root.crt") is not null && SystemBundle() is null)

@@ -1,15 +1,18 @@
 namespace PgCluster.Core.Postgres;
 
-/// <summary>Reads a URI or a string of keywords that a user typed. It is stricter than libpq, which misreads an unescaped password.</summary>
+/// <summary>
+/// Reads a URI or a string of keywords that a user typed. It is stricter than libpq, which misreads an unescaped password.
+/// </summary>
 internal static class LibpqSyntax
 {
     private static readonly string[] Schemes = ["postgresql://", "postgres://"];
 
     /// <summary>The parameters that the text itself gives.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>; repeats no value.</exception>
-    internal static ConnectionInfo Read(string text) => Schemes.FirstOrDefault(s => text.StartsWith(s, StringComparison.Ordinal)) is { } scheme
-        ? ReadUri(text[scheme.Length..])
-        : ReadKeywords(text);
+    internal static ConnectionInfo Read(string text) =>
+        Schemes.FirstOrDefault(s => text.StartsWith(s, StringComparison.Ordinal)) is { } scheme
+            ? ReadUri(text[scheme.Length..])
+            : ReadKeywords(text);
 
     // What is no keyword may be a part of a password, and is not repeated.
     private static ConnectionInfo ReadKeywords(string text) =>
@@ -37,7 +40,8 @@ internal static class LibpqSyntax
         var servers = hosts.Split(',').Select(ReadHostAndPort).ToList();
         (string Keyword, string Value)[] parts =
         [
-            ("dbname", Decode(database, "the database")), ("user", Decode(user, "the user")), ("password", Decode(password, "the password")),
+            ("dbname", Decode(database, "the database")), ("user", Decode(user, "the user")),
+            ("password", Decode(password, "the password")),
             ("host", string.Join(',', servers.Select(s => s.Host))), ("port", string.Join(',', servers.Select(s => s.Port))),
         ];
         var parameters = query.Length == 0 ? [] : query.Split('&').Select(ReadParameter).ToList();
@@ -70,5 +74,6 @@ internal static class LibpqSyntax
             ? Uri.UnescapeDataString(text)
             : throw Wrong($"{what} holds a '%' that is not followed by two hexadecimal digits");
 
-    private static PgClusterException Wrong(string what) => LibpqParameters.Wrong($"{what} (expected postgresql://user@host:port/database)");
+    private static PgClusterException Wrong(string what) =>
+        LibpqParameters.Wrong($"{what} (expected postgresql://user@host:port/database)");
 }

@@ -86,7 +86,8 @@ internal sealed class LibpqUri
     private string EffectiveUser => User ?? Environment.UserName;
 
     private (string Hosts, string Ports, string? Wanted) Lists =>
-        (string.Join(',', Servers.Select(s => s.Host)), string.Join(',', Servers.Select(s => s.Port)), Servers.Count > 1 ? "read-write" : null);
+        (string.Join(',', Servers.Select(s => s.Host)), string.Join(',', Servers.Select(s => s.Port)),
+            Servers.Count > 1 ? "read-write" : null);
 
     private IEnumerable<(string Keyword, string? Value)> ProtectionValues =>
         [("sslmode", _security.ModeName), .. Protection.Select(p => (p.Keyword, _parameters[p.Keyword]))];
@@ -96,9 +97,12 @@ internal sealed class LibpqUri
     public static LibpqUri Parse(string text) => Parse(text, LibpqEnvironment.Current);
 
     /// <summary>The same in another environment.</summary>
-    internal static LibpqUri Parse(string text, LibpqEnvironment environment) => new(LibpqParameters.Resolve(LibpqSyntax.Read(text), environment));
+    internal static LibpqUri Parse(string text, LibpqEnvironment environment) =>
+        new(LibpqParameters.Resolve(LibpqSyntax.Read(text), environment));
 
-    /// <summary>Reads a URI by which a server connects. The variables of this process do not complete it: they describe another host.</summary>
+    /// <summary>
+    /// Reads a URI by which a server connects. The variables of this process do not complete it: they describe another host.
+    /// </summary>
     internal static LibpqUri ParseForServer(string text) =>
         new(LibpqParameters.Resolve(LibpqSyntax.Read(text), LibpqEnvironment.Current, useVariables: false));
 
@@ -165,7 +169,9 @@ internal sealed class LibpqUri
             : found;
     }
 
-    /// <summary>The same database by another URI, when there is one. That is kept without its password, so the same role has this one's.</summary>
+    /// <summary>
+    /// The same database by another URI, when there is one. That is kept without its password, so the same role has this one's.
+    /// </summary>
     internal LibpqUri ReachedBy(string? other)
     {
         var uri = other is null ? this : ParseForServer(other);
@@ -173,7 +179,9 @@ internal sealed class LibpqUri
         return uri;
     }
 
-    /// <summary>The same as a libpq connection string, which a server hands to its own libpq. Holds the password when the URI did.</summary>
+    /// <summary>
+    /// The same as a libpq connection string, which a server hands to its own libpq. Holds the password when the URI did.
+    /// </summary>
     /// <param name="applicationName">application_name to use.</param>
     public string ToConnectionInfo(string applicationName)
     {
@@ -186,7 +194,9 @@ internal sealed class LibpqUri
             $"{s.Keyword}='{s.Value!.Replace("\\", @"\\", StringComparison.Ordinal).Replace("'", @"\'", StringComparison.Ordinal)}'"));
     }
 
-    /// <summary>The same as the environment of a libpq program. Null removes a variable: this process's own values are resolved already.</summary>
+    /// <summary>
+    /// The same as the environment of a libpq program. Null removes a variable: this process's own values are resolved already.
+    /// </summary>
     internal Dictionary<string, string?> ToVariables()
     {
         var variables = LibpqParameters.Variables.ToDictionary(name => name, string? (_) => null);
@@ -227,7 +237,8 @@ internal sealed class LibpqUri
     {
         if (parameters.Keywords.Except(Supported).Except(WithoutBearing).FirstOrDefault() is { } keyword)
         {
-            throw LibpqParameters.Wrong($"the parameter {parameters.Name(keyword)} is not supported; supported are {string.Join(", ", Supported)}");
+            throw LibpqParameters.Wrong(
+                $"the parameter {parameters.Name(keyword)} is not supported; supported are {string.Join(", ", Supported)}");
         }
 
         // Of these, only the values that the driver meets anyway.

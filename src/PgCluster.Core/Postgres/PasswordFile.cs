@@ -3,7 +3,9 @@ using System.Text;
 
 namespace PgCluster.Core.Postgres;
 
-/// <summary>libpq's password file: host:port:database:user:password a line, * for any, a backslash before a colon or a backslash that is meant.</summary>
+/// <summary>
+/// libpq's password file: host:port:database:user:password a line, * for any, a backslash before a colon or a backslash that is meant.
+/// </summary>
 internal static class PasswordFile
 {
     internal const UnixFileMode Others = UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute
@@ -15,20 +17,25 @@ internal static class PasswordFile
     /// <summary>An empty file for the driver's Passfile. Its own reader throws at lines that libpq skips.</summary>
     internal static string None => OperatingSystem.IsWindows() ? "NUL" : "/dev/null";
 
-    /// <summary>The password that libpq uses when a connection names none: PGPASSWORD, else the file's. The file is read at each call.</summary>
+    /// <summary>
+    /// The password that libpq uses when a connection names none: PGPASSWORD, else the file's. The file is read at each call.
+    /// </summary>
     /// <param name="file">Null or empty for <see cref="LibpqEnvironment.PasswordFile"/>.</param>
     internal static string? Lookup(string? file, string host, int port, string database, string user) =>
         Environment.GetEnvironmentVariable("PGPASSWORD") is { Length: > 0 } password
             ? password
             : Read(file is { Length: > 0 } ? file : LibpqEnvironment.Current.PasswordFile, host, port, database, user);
 
-    /// <summary>The password that a file has for a connection; null when it has none or cannot be read. A socket in its usual place is localhost.</summary>
+    /// <summary>
+    /// The password that a file has for a connection; null when it has none or cannot be read. A socket in its usual place is localhost.
+    /// </summary>
     internal static string? Read(string file, string host, int port, string database, string user)
     {
         try
         {
             var lines = File.ReadAllLines(file);
-            return (host is "/var/run/postgresql" or "/run/postgresql" ? Find(lines, "localhost", port, database, user) : null) ?? Find(lines, host, port, database, user);
+            return (host is "/var/run/postgresql" or "/run/postgresql" ? Find(lines, "localhost", port, database, user) : null)
+                ?? Find(lines, host, port, database, user);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -54,7 +61,8 @@ internal static class PasswordFile
 
     /// <summary>The user and password of every line.</summary>
     internal static IEnumerable<(string User, string Password)> Logins(IEnumerable<string> lines) =>
-        lines.Where(line => !line.StartsWith('#')).Select(Split).Where(fields => fields.Count >= 5).Select(fields => (fields[3], fields[4]));
+        lines.Where(line => !line.StartsWith('#')).Select(Split).Where(fields => fields.Count >= 5)
+            .Select(fields => (fields[3], fields[4]));
 
     /// <summary>Every colon without a backslash ends a field, the password too.</summary>
     private static List<string> Split(string line)

@@ -17,13 +17,16 @@ internal static class PostgresBinaries
     public static string Find(int? major) => FindNewest(major, "postgres") ?? OnPath("postgres")
         ?? throw new PgClusterException(
             Reason.MissingProgram,
-            $"The program 'postgres'{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $" of version {major}"))} is not installed; on Debian and Ubuntu it is in the package 'postgresql{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $"-{major}"))}'.");
+            $"The program 'postgres'{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $" of version {major}"))} is not "
+                + $"installed; on Debian and Ubuntu it is in the package "
+                + $"'postgresql{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $"-{major}"))}'.");
 
     /// <summary>Major version of a data directory; null when it has no PG_VERSION.</summary>
     public static int? ReadMajor(string dataDirectory)
     {
         var file = Path.Combine(dataDirectory, "PG_VERSION");
-        return File.Exists(file) && int.TryParse(File.ReadAllText(file).Trim(), NumberStyles.None, CultureInfo.InvariantCulture, out var major)
+        return File.Exists(file)
+            && int.TryParse(File.ReadAllText(file).Trim(), NumberStyles.None, CultureInfo.InvariantCulture, out var major)
             ? major
             : null;
     }
@@ -36,7 +39,8 @@ internal static class PostgresBinaries
             foreach (var directory in Directory.Exists(parent) ? Directory.GetDirectories(parent, prefix + "*") : [])
             {
                 var bin = Path.Combine(directory, suffix);
-                if (int.TryParse(Path.GetFileName(directory).AsSpan(prefix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out var found)
+                if (int.TryParse(
+                    Path.GetFileName(directory).AsSpan(prefix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out var found)
                     && (major is null ? found > best.Major : found == major)
                     && File.Exists(Path.Combine(bin, program)))
                 {
@@ -48,7 +52,9 @@ internal static class PostgresBinaries
         return best.Major > 0 ? best.Directory : null;
     }
 
-    private static string? OnPath(string program) => SearchPath().FirstOrDefault(directory => File.Exists(Path.Combine(directory, program)));
+    private static string? OnPath(string program) =>
+        SearchPath().FirstOrDefault(directory => File.Exists(Path.Combine(directory, program)));
 
-    internal static string[] SearchPath() => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
+    internal static string[] SearchPath() =>
+        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
 }

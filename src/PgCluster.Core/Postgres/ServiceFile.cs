@@ -29,7 +29,8 @@ internal static class ServiceFile
 
     private static Dictionary<string, string>? Find(string file, string service)
     {
-        var lines = File.ReadLines(file).Select(line => line.Trim()).Index().SkipWhile(l => !l.Item.StartsWith($"[{service}]", StringComparison.Ordinal)).ToList();
+        var lines = File.ReadLines(file).Select(line => line.Trim()).Index()
+            .SkipWhile(l => !l.Item.StartsWith($"[{service}]", StringComparison.Ordinal)).ToList();
         var settings = new Dictionary<string, string>();
         foreach (var (index, line) in lines.Skip(1).TakeWhile(l => !l.Item.StartsWith('[')).Where(l => l.Item is not ("" or ['#', ..])))
         {

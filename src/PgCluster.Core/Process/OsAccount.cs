@@ -18,8 +18,8 @@ internal sealed record OsAccount(string Name, uint UserId, uint GroupId)
     public static OsAccount? Find(string name) => ReadAll().FirstOrDefault(account => account.Name == name);
 
     /// <summary>
-    /// Who has to own what is written below <paramref name="path"/> and run what is started there: its owner when this process is root, null when it
-    /// is not and so can only be itself.
+    /// Who has to own what is written below <paramref name="path"/> and run what is started there: its owner when this process is root,
+    /// null when it is not and so can only be itself.
     /// </summary>
     public static OsAccount? ToActAs(string path)
     {

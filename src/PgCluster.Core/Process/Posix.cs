@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace PgCluster.Core.Process;
 
-/// <summary>The few calls of the C library that .NET has no type for. Numbers are Linux's, the same on every architecture used here.</summary>
+/// <summary>
+/// The few calls of the C library that .NET has no type for. Numbers are Linux's, the same on every architecture used here.
+/// </summary>
 internal static partial class Posix
 {
     internal const int NoSuchProcess = 3;
@@ -47,15 +49,27 @@ internal static partial class Posix
 
     /// <summary>Sleeps by CLOCK_BOOTTIME; a signal ends it early.</summary>
     internal static void SleepByBootTime(TimeSpan length) =>
-        _ = Sleep(BootTime, 0, new() { Seconds = (nint)(length.Ticks / TimeSpan.TicksPerSecond), Nanoseconds = (nint)(length.Ticks % TimeSpan.TicksPerSecond * TimeSpan.NanosecondsPerTick) }, 0);
+        _ = Sleep(
+            BootTime, 0,
+            new()
+            {
+                Seconds = (nint)(length.Ticks / TimeSpan.TicksPerSecond),
+                Nanoseconds = (nint)(length.Ticks % TimeSpan.TicksPerSecond * TimeSpan.NanosecondsPerTick)
+            },
+            0);
 
-    /// <summary>A descriptor of a process: it keeps meaning that process, whatever happens to its number. -1 with an errno otherwise.</summary>
+    /// <summary>
+    /// A descriptor of a process: it keeps meaning that process, whatever happens to its number. -1 with an errno otherwise.
+    /// </summary>
     internal static int OpenPidfd(int pid) => (int)Syscall(PidfdOpen, pid, 0, 0, 0);
 
     /// <summary>Signals the process of a descriptor. -1 with an errno otherwise.</summary>
     internal static int SignalPidfd(int descriptor, int signal) => (int)Syscall(PidfdSendSignal, descriptor, signal, 0, 0);
 
-    /// <summary>A duplicate of a descriptor of that process, closed on exec (Linux 5.6, with the rights to trace that process). -1 with an errno otherwise.</summary>
+    /// <summary>
+    /// A duplicate of a descriptor of that process, closed on exec (Linux 5.6, with the rights to trace that process). -1 with an errno
+    /// otherwise.
+    /// </summary>
     internal static int DuplicateFromPidfd(int descriptor, int target) => (int)Syscall(PidfdGetDescriptor, descriptor, target, 0, 0);
 
     /// <summary>Writes a directory's entries to disk: without it a rename may be forgotten by a power cut.</summary>
@@ -77,7 +91,8 @@ internal static partial class Posix
     }
 
     /// <summary>A link to an open file, whatever its name leads to by now.</summary>
-    internal static string PathOf(FileStream file) => FormattableString.Invariant($"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}");
+    internal static string PathOf(FileStream file) =>
+        FormattableString.Invariant($"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}");
 
     /// <summary>User and group id of a file's owner.</summary>
     internal static (uint UserId, uint GroupId) GetOwner(string path)
@@ -92,7 +107,9 @@ internal static partial class Posix
         return (MemoryMarshal.Read<uint>(buffer[20..]), MemoryMarshal.Read<uint>(buffer[24..]));
     }
 
-    /// <summary>True for a regular file or a symbolic link; false for a socket, a pipe and the like, which nobody can copy, and for what is gone.</summary>
+    /// <summary>
+    /// True for a regular file or a symbolic link; false for a socket, a pipe and the like, which nobody can copy, and for what is gone.
+    /// </summary>
     internal static bool IsFileOrLink(string path)
     {
         // struct statx, as above: mode at 28.
@@ -110,7 +127,9 @@ internal static partial class Posix
         }
     }
 
-    /// <summary>Lets two files or directories change places, in one step that no crash can cut in two. False where the file system cannot do that.</summary>
+    /// <summary>
+    /// Lets two files or directories change places, in one step that no crash can cut in two. False where the file system cannot do that.
+    /// </summary>
     internal static bool Exchange(string one, string other)
     {
         if (RenameAt(CurrentDirectory, one, CurrentDirectory, other, RenameExchange) == 0)

@@ -45,7 +45,9 @@ internal static class ProgramRunner
         }
     }
 
-    /// <summary>Runs a program and returns what it wrote to standard output; an exit code other than 0 is an error that quotes the program.</summary>
+    /// <summary>
+    /// Runs a program and returns what it wrote to standard output; an exit code other than 0 is an error that quotes the program.
+    /// </summary>
     /// <inheritdoc cref="RunAsync"/>
     /// <param name="command">What to run.</param>
     /// <param name="failure">The reason an exit code other than 0 is reported with.</param>
@@ -61,7 +63,8 @@ internal static class ProgramRunner
                 failure,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"'{command.FileName}' failed with exit code {result.ExitCode}: {(result.Error.Length > 0 ? result.Error : result.Output).Trim()}"));
+                    $"'{command.FileName}' failed with exit code {result.ExitCode}: "
+                        + $"{(result.Error.Length > 0 ? result.Error : result.Output).Trim()}"));
     }
 
     private static async Task<string> ReadLinesAsync(StreamReader reader, Func<string, bool> take, CancellationToken cancellationToken)

@@ -17,12 +17,15 @@ internal abstract class AgentCommands : ICommonNodeAgent
 
     public abstract Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
 
-    public abstract Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
+    public abstract Task<RejoinOutcome> RejoinAsync(
+        OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
 
-    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.Inspection.GetUnloggedTablesAsync(cancellationToken);
+    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
+        _node.Server.Inspection.GetUnloggedTablesAsync(cancellationToken);
 
     public Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken) =>
-        _node.Server.Inspection.InspectServerAsync([.. upstreams.Distinct().Select(name => _node.Known(new(name, "", 0)))], cancellationToken);
+        _node.Server.Inspection.InspectServerAsync(
+            [.. upstreams.Distinct().Select(name => _node.Known(new(name, "", 0)))], cancellationToken);
 
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
         [.. (await _node.Server.Queries.GetOpenTransactionsAsync(olderThan, cancellationToken)).Select(b => b with { Node = Name })];
@@ -39,13 +42,15 @@ internal abstract class AgentCommands : ICommonNodeAgent
         await _node.Server.Queries.CheckpointAsync(cancellationToken);
     }
 
-    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.Replication.WaitForReplayAsync(lsn, cancellationToken);
+    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) =>
+        _node.Server.Replication.WaitForReplayAsync(lsn, cancellationToken);
 
     public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
         await _node.Server.Queries.GetSessionsAsync(cancellationToken);
 
     /// <summary>Refuses a caller that may not command this server.</summary>
-    private protected virtual Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken) => VerifyLockAsync(operation, cancellationToken);
+    private protected virtual Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken) =>
+        VerifyLockAsync(operation, cancellationToken);
 
     private protected async Task VerifyLockAsync(OperationToken operation, CancellationToken cancellationToken)
     {

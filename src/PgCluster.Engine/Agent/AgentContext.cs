@@ -5,9 +5,13 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>What the parts of an agent share under either manager. One gate orders commands and the agent's own rounds, so that neither sees the other half-done.</summary>
+/// <summary>
+/// What the parts of an agent share under either manager. One gate orders commands and the agent's own rounds, so that neither sees the
+/// other half-done.
+/// </summary>
 internal abstract class AgentContext(
-    NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, TimeProvider time, ILogger logger, string version, string machine) : IDisposable
+    NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, TimeProvider time, ILogger logger, string version,
+    string machine) : IDisposable
 {
     private readonly SemaphoreSlim _gate = new(1, 1);
     private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -48,7 +52,11 @@ internal abstract class AgentContext(
 
     /// <summary>A probe of the server as a report of this node.</summary>
     public virtual NodeReport Describe(PostgresStatus status) =>
-        new(self.Name, status, version, time.GetUtcNow()) { Address = new PrimaryAddress(self.Host, self.Port).ToHostAndPort(), Place = PlaceOf(machine, self) };
+        new(self.Name, status, version, time.GetUtcNow())
+        {
+            Address = new PrimaryAddress(self.Host, self.Port).ToHostAndPort(),
+            Place = PlaceOf(machine, self)
+        };
 
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
     {
@@ -83,7 +91,9 @@ internal abstract class AgentContext(
     public UpstreamAddress Known(UpstreamAddress named) =>
         config.Nodes.FirstOrDefault(n => n.Name == named.Name) is { } node
             ? named with { Host = node.Host, Port = node.Port }
-            : throw new PgClusterException(Reason.NodeNotFound, $"this agent connects to nodes of its configuration only, and has no '{named.Name}' there") { Target = named.Name };
+            : throw new PgClusterException(
+                Reason.NodeNotFound,
+                $"this agent connects to nodes of its configuration only, and has no '{named.Name}' there") { Target = named.Name };
 
     /// <summary>Waits for the gate; it is held until the result is disposed.</summary>
     public async Task<IDisposable> EnterAsync(CancellationToken cancellationToken)

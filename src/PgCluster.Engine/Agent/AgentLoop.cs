@@ -2,7 +2,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>The agent of one node under either manager: round after round, and at once when something has changed. It disposes neither the server nor the store.</summary>
+/// <summary>
+/// The agent of one node under either manager: round after round, and at once when something has changed. It disposes neither the server
+/// nor the store.
+/// </summary>
 internal abstract class AgentLoop
 {
     private string? _said;
@@ -78,7 +81,8 @@ internal abstract class AgentLoop
     }
 
     private protected Task TrackAsync(string key, bool isPrefix, Action<StoreEvent> seen, CancellationToken cancellationToken) =>
-        new KeyLoop(Node.Store, key, isPrefix, Node.Config.Agent.KeyRetryInterval, Node.Time, Node.LogFailure).RunAsync(seen, cancellationToken);
+        new KeyLoop(Node.Store, key, isPrefix, Node.Config.Agent.KeyRetryInterval, Node.Time, Node.LogFailure)
+            .RunAsync(seen, cancellationToken);
 
     /// <summary>False when the same was logged last.</summary>
     private protected bool IsNews(string what) => Interlocked.Exchange(ref _said, what) != what;

@@ -4,8 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Keeps restore_command out of operations and puts it back afterwards, and tracks the archive position. It runs beside the agent's main loop,
-/// which may be waiting for a server that needs its restore_command.
+/// Keeps restore_command out of operations and puts it back afterwards, and tracks the archive position. It runs beside the agent's main
+/// loop, which may be waiting for a server that needs its restore_command.
 /// </summary>
 internal sealed class ArchiveLoop(NodeContext node)
 {
@@ -25,7 +25,9 @@ internal sealed class ArchiveLoop(NodeContext node)
             .RunAsync(seen => OnLockAsync(seen, cancellationToken), cancellationToken),
         RepeatAsync(cancellationToken));
 
-    /// <summary>An operation takes the cluster's lock well before it stops a server, and a running restore_command cannot be cancelled.</summary>
+    /// <summary>
+    /// An operation takes the cluster's lock well before it stops a server, and a running restore_command cannot be cancelled.
+    /// </summary>
     private Task OnLockAsync(StoreEvent seen, CancellationToken cancellationToken)
     {
         switch (seen)
@@ -46,7 +48,8 @@ internal sealed class ArchiveLoop(NodeContext node)
         return _isLocked && IsManaged ? TryAsync(node.Server.Archive.SuspendRestoreCommandAsync, cancellationToken) : Task.CompletedTask;
     }
 
-    private bool IsManaged => node is { WaitsFor: null, Status: { Restoring: false } status } && node.Cluster?.IsForeign(status.SystemIdentifier) != true;
+    private bool IsManaged =>
+        node is { WaitsFor: null, Status: { Restoring: false } status } && node.Cluster?.IsForeign(status.SystemIdentifier) != true;
 
     private async Task RepeatAsync(CancellationToken cancellationToken)
     {

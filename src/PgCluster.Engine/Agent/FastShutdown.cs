@@ -3,7 +3,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>A fast shutdown whose timeout counts from its last progress. A slow shutdown checkpoint still ends sooner than crash recovery.</summary>
+/// <summary>
+/// A fast shutdown whose timeout counts from its last progress. A slow shutdown checkpoint still ends sooner than crash recovery.
+/// </summary>
 internal static class FastShutdown
 {
     /// <summary>A standby that hangs must not keep clients waiting: a shutdown without progress becomes an immediate one.</summary>
@@ -16,7 +18,9 @@ internal static class FastShutdown
         }
     }
 
-    /// <summary>False, with the server still shutting down, when the checkpointer has written nothing for <paramref name="patience"/>.</summary>
+    /// <summary>
+    /// False, with the server still shutting down, when the checkpointer has written nothing for <paramref name="patience"/>.
+    /// </summary>
     public static async Task<bool> TryAsync(IPostgresServer server, TimeSpan patience, TimeProvider time)
     {
         using var stalled = new CancellationTokenSource(patience, time);

@@ -100,7 +100,8 @@ internal sealed class NodeActions(
                     + "its data directory has gone back in time");
                 break;
             case NodeAction.Abandon:
-                var abandoned = await DecisionLog.DecideAsync(node.Store, situation.Decision!.Id, DecisionState.Abandoned, 0, [], cancellationToken);
+                var abandoned = await DecisionLog.DecideAsync(
+                    node.Store, situation.Decision!.Id, DecisionState.Abandoned, 0, [], cancellationToken);
                 NodeLog.Settled(node.Logger, abandoned.Id, abandoned.State, NodeAction.None);
                 break;
             case NodeAction.Settle:

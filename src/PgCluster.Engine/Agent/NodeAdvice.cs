@@ -3,7 +3,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>In failover.mode advice: decides as an automatic failover would, promotes and stops nobody, and writes that to the history, once for each loss.</summary>
+/// <summary>
+/// In failover.mode advice: decides as an automatic failover would, promotes and stops nobody, and writes that to the history, once for
+/// each loss.
+/// </summary>
 internal sealed class NodeAdvice
 {
     private readonly NodeContext _node;
@@ -28,11 +31,19 @@ internal sealed class NodeAdvice
 
         // In this mode no leader is guarded, which forbids an election: the question is who would win if there were one.
         var verdict = await ballot.AsGuarded().VoteAsync(
-            _node.Config, (node, token) => node.Name == _node.Self.Name ? Task.FromResult(_node.Describe(situation.Server)) : _node.Peers.Node(node.Name).GetStatusAsync(token),
+            _node.Config,
+            (node, token) => node.Name == _node.Self.Name
+                ? Task.FromResult(_node.Describe(situation.Server))
+                : _node.Peers.Node(node.Name).GetStatusAsync(token),
             lost.Node, _node.IsHealthy, _node.Time, cancellationToken);
-        var why = situation.HoldsLease ? $"{lost.Node} is unfit to lead: {situation.Unfit}" : $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}";
-        var advice = verdict.Winner is { } winner ? $"{winner} would take over from {lost.Node}: {verdict.Evidence}" : $"nobody would take over from {lost.Node}: {verdict.Evidence}";
-        if (await OperationHistory.AddOnceAsync(_node.Store, _node.History.Describe("advice", $"{why}; {advice}", lost.Node, verdict, began), about, cancellationToken))
+        var why = situation.HoldsLease
+            ? $"{lost.Node} is unfit to lead: {situation.Unfit}"
+            : $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}";
+        var advice = verdict.Winner is { } winner
+            ? $"{winner} would take over from {lost.Node}: {verdict.Evidence}"
+            : $"nobody would take over from {lost.Node}: {verdict.Evidence}";
+        if (await OperationHistory.AddOnceAsync(
+            _node.Store, _node.History.Describe("advice", $"{why}; {advice}", lost.Node, verdict, began), about, cancellationToken))
         {
             NodeLog.Advice(_node.Logger, advice, why);
         }

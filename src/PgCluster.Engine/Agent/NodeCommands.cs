@@ -29,7 +29,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// <summary>What still watches over a server that an operation stopped.</summary>
     internal Task ReturnTimer => _returnTimer;
 
-    /// <summary>Until no operation has this server stopped: one that has, and is forgotten, is settled first. Whatever has been settled since is not waited for.</summary>
+    /// <summary>
+    /// Until no operation has this server stopped: one that has, and is forgotten, is settled first. Whatever has been settled since is not
+    /// waited for.
+    /// </summary>
     internal async Task UntilSettledAsync()
     {
         while (_node.Intent.StoppedFor is not null && !_returnTimer.IsCompleted)
@@ -38,9 +41,11 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => _node.Describe(await _node.ProbeAsync(cancellationToken));
+    public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) =>
+        _node.Describe(await _node.ProbeAsync(cancellationToken));
 
-    public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
+    public async Task<PostgresShutdown> StopPrimaryAsync(
+        OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
     {
         using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         var probe = _node.Server.ProbeAsync(cancellationToken);
@@ -59,7 +64,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
 
         var successor = status.Archive is null ? null : await _node.ReportOfAsync(target, cancellationToken);
-        var mode = ArchiveRule.StopFor(status, successor?.Postgres, status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)));
+        var mode = ArchiveRule.StopFor(
+            status, successor?.Postgres, status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)));
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
@@ -75,7 +81,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         return shutdown;
     }
 
-    /// <summary>See <see cref="INodeAgent.RestartPrimaryAsync"/>. The lock need not be held: an operation that lost it has to be undone too.</summary>
+    /// <summary>
+    /// See <see cref="INodeAgent.RestartPrimaryAsync"/>. The lock need not be held: an operation that lost it has to be undone too.
+    /// </summary>
     public async Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         (NodeAction Action, RunningJob Job) settling;
@@ -87,7 +95,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         await settling.Job.CompleteAsync();
         if (settling.Action != NodeAction.Start)
         {
-            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} replicates from it") { Target = Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} replicates from it") { Target = Name };
         }
     }
 
@@ -104,7 +113,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
 
         // A look that the server did not answer in time says nothing of its timeline, and the leader's record would carry a wrong one.
-        var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen ? seen : await _node.Server.ProbeAsync(cancellationToken);
+        var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen
+            ? seen
+            : await _node.Server.ProbeAsync(cancellationToken);
         _node.RefuseUnlessOurs(before);
         var decided = await _promotion.DecideForSelfAsync(operation, before, cancellationToken);
         return await _promotion.PromoteAndPublishAsync(decided, before);
@@ -123,8 +134,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 await FinishStopAsync(cancellationToken);
             }
 
-            // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this is done
-            // the return timer stays armed.
+            // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this
+            // is done the return timer stays armed.
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
             await _node.Server.Replication.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
             _node.Intend(i => i.Settle());
@@ -135,9 +146,11 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
-        await _node.Server.Setup.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken) with { AgentVersion = _node.Version };
+        await _node.Server.Setup.SurveyAsync(
+            [.. others.Select(o => _node.Known(o))], cancellationToken) with { AgentVersion = _node.Version };
 
-    public async Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
+    public async Task AdoptAsync(
+        OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         upstream = _node.Known(upstream);
         using (await _node.Jobs.EnterIdleAsync(cancellationToken))
@@ -146,12 +159,15 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             var status = await _node.Server.ProbeAsync(cancellationToken);
             if (status.SystemIdentifier != systemIdentifier)
             {
-                throw new PgClusterException(Reason.ForeignServer, $"the server of {Name} is of database system {status.SystemIdentifier}, not {systemIdentifier}") { Target = Name };
+                throw new PgClusterException(
+                    Reason.ForeignServer,
+                    $"the server of {Name} is of database system {status.SystemIdentifier}, not {systemIdentifier}") { Target = Name };
             }
 
             if (status is not { Role: NodeRole.Standby, State: NodeState.Running })
             {
-                throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = Name };
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = Name };
             }
 
             await _node.Server.Replication.FollowAsync(upstream, cancellationToken);
@@ -165,7 +181,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         await VerifyLockAsync(operation, cancellationToken);
         await RefuseIfKnownAsync(cancellationToken);
-        return await _node.Server.Setup.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken);
+        return await _node.Server.Setup.MakeNewAsync(
+            NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken);
     }
 
     public async Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken)
@@ -202,7 +219,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         while (true)
         {
             _node.Status = await _node.Server.ProbeAsync(cancellationToken);
-            if (_node.Status is { State: NodeState.Running, Role: NodeRole.Standby } && _node.Status.UpstreamAddress == wanted && _node.Status.Timeline >= timeline)
+            if (_node.Status is { State: NodeState.Running, Role: NodeRole.Standby } && _node.Status.UpstreamAddress == wanted
+                && _node.Status.Timeline >= timeline)
             {
                 _node.Wake();
                 return;
@@ -210,7 +228,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
             if (_node.Status.State is NodeState.Stopped or NodeState.Crashed)
             {
-                throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} went down again as a standby of {upstream.Name}: {_node.Status.Evidence}") { Target = Name };
+                throw new PgClusterException(
+                    Reason.PostgresUnavailable,
+                    $"{Name} went down again as a standby of {upstream.Name}: {_node.Status.Evidence}") { Target = Name };
             }
 
             await Task.Delay(TimeSpan.FromMilliseconds(10), _node.Time, cancellationToken);
@@ -220,7 +240,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     public override Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
         _rejoin.InspectAsync(_node.Known(upstream), cancellationToken);
 
-    public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    public override async Task<RejoinOutcome> RejoinAsync(
+        OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         Task<RejoinOutcome> job;
         using (await _node.Jobs.EnterIdleAsync(cancellationToken))
@@ -263,7 +284,12 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var isPrimary = status.Role == NodeRole.Primary;
         if (status.State is not (NodeState.Running or NodeState.NotStreaming) || (isPrimary && !_node.Lease.IsHeld))
         {
-            throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}{(isPrimary ? ", and does not lead" : "")}: {status.Evidence}") { Target = Name };
+            throw new PgClusterException(
+                Reason.PlanStale,
+                $"{Name} is {status.Role} and {status.State}{(isPrimary ? ", and does not lead" : "")}: {status.Evidence}")
+                {
+                    Target = Name
+                };
         }
 
         // From here on without the caller's token: a server that was told to stop has to be started again.
@@ -286,7 +312,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         _returnTimer = Task.Run(() => ReturnAfterAsync(operationId, expiry, _stopping), CancellationToken.None);
     }
 
-    /// <summary>Brings the server back when the operation that stopped it was forgotten. Carries the operation's id: a later one is none of its business.</summary>
+    /// <summary>
+    /// Brings the server back when the operation that stopped it was forgotten. Carries the operation's id: a later one is none of its
+    /// business.
+    /// </summary>
     private async Task ReturnAfterAsync(string operationId, TimeSpan expiry, CancellationToken cancellationToken)
     {
         await Task.Delay(expiry, _node.Time, cancellationToken);
@@ -334,7 +363,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    /// <summary>Settles an operation that stopped this server: abandoned, it starts as the primary it was; decided for the target, it follows.</summary>
+    /// <summary>
+    /// Settles an operation that stopped this server: abandoned, it starts as the primary it was; decided for the target, it follows.
+    /// </summary>
     private async Task<(NodeAction Action, RunningJob Job)> BeginSettleAsync(string operationId, CancellationToken cancellationToken)
     {
         var decision = await DecisionLog.DecideAsync(_node.Store, operationId, DecisionState.Abandoned, 0, [], cancellationToken);
@@ -344,9 +375,11 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         if (action == NodeAction.Start)
         {
             // It still leads, or does so again; and says that it does not yield any more, so that the operation's target cannot take over.
-            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken)) && !await _leader.LeadAsync(status, cancellationToken))
+            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken))
+                && !await _leader.LeadAsync(status, cancellationToken))
             {
-                throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
+                throw new PgClusterException(
+                    Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
             }
 
             return (action, Begin(null, _node.Server.Process.StartAsync, _node.Lease.Token));
@@ -368,7 +401,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             }, limit);
     }
 
-    /// <summary>An operation does not wait for the end of the postmaster that it stops, and that one never accepts connections again. Returns the server as it was found.</summary>
+    /// <summary>
+    /// An operation does not wait for the end of the postmaster that it stops, and that one never accepts connections again. Returns the
+    /// server as it was found.
+    /// </summary>
     private async Task<PostgresStatus> FinishStopAsync(CancellationToken cancellationToken)
     {
         var status = await _node.Server.ProbeAsync(cancellationToken);
@@ -390,8 +426,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     /// <summary>
-    /// The timeline a standby of <paramref name="upstream"/> has to reach; 0 when it was not promoted by this operation. A standby streams the old
-    /// timeline to its end first and disconnects there, so one that streams at all has not arrived yet.
+    /// The timeline a standby of <paramref name="upstream"/> has to reach; 0 when it was not promoted by this operation. A standby streams
+    /// the old timeline to its end first and disconnects there, so one that streams at all has not arrived yet.
     /// </summary>
     private async Task<int> TimelineOfAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken) =>
         await _node.Store.GetOperationAsync(cancellationToken) is { State: DecisionState.Promoted } decision

@@ -10,7 +10,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>What the parts of an agent share where the agents manage the cluster: the leader lease, and what is remembered from round to round.</summary>
+/// <summary>
+/// What the parts of an agent share where the agents manage the cluster: the leader lease, and what is remembered from round to round.
+/// </summary>
 internal sealed class NodeContext : AgentContext
 {
     private const string Restoring = "is being restored (recovery.signal), and its agent leaves it alone until the recovery has ended";
@@ -24,7 +26,8 @@ internal sealed class NodeContext : AgentContext
     private ServerIntent _intent = new();
 
     public NodeContext(
-        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store, IClusterPeers peers,
+        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
+        IClusterPeers peers,
         HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger logger, string version, string machine)
         : base(self, membership.Config, server, store, time, logger, version, machine)
     {
@@ -36,7 +39,10 @@ internal sealed class NodeContext : AgentContext
         Contacts = new PoolerConnections(store, peers, Config, time);
         History = new NodeHistory(self.Name, Config.Name, store, time);
         Silence = new LeaderSilence(time);
-        Lease = new LeaderLease(self.Name, new LeaderTiming(Config.Leader.Ttl), store, guard, time, logger) { Enforced = CrashRule.AnotherMayTakeOver(Config, self) };
+        Lease = new LeaderLease(self.Name, new LeaderTiming(Config.Leader.Ttl), store, guard, time, logger)
+        {
+            Enforced = CrashRule.AnotherMayTakeOver(Config, self)
+        };
     }
 
     public IClusterPeers Peers { get; }
@@ -70,7 +76,9 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Which database system the cluster is, as last read; null when nobody has said so.</summary>
     public ClusterIdentity? Cluster { get; set; }
 
-    /// <summary>Why the agent leaves its server alone until the cluster is initialised; null when it does not, or has not looked yet.</summary>
+    /// <summary>
+    /// Why the agent leaves its server alone until the cluster is initialised; null when it does not, or has not looked yet.
+    /// </summary>
     public string? WaitsFor { get; set; }
 
     /// <summary>What another node's agent said last while it led; null when this agent has seen no other leader.</summary>
@@ -157,7 +165,9 @@ internal sealed class NodeContext : AgentContext
     }
 
     /// <summary>Refuses to do anything to a server that is not this cluster's to command.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>, <see cref="Reason.PlanStale"/>.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>, <see cref="Reason.PlanStale"/>.
+    /// </exception>
     public void RefuseUnlessOurs(PostgresStatus? status)
     {
         if (Cluster is { } cluster && cluster.IsForeign(status?.SystemIdentifier))
@@ -172,7 +182,8 @@ internal sealed class NodeContext : AgentContext
 
         if (WaitsFor is { } why)
         {
-            throw new PgClusterException(Reason.NotInitialized, $"{Self.Name} waits until the cluster is initialised: {why}") { Target = Self.Name };
+            throw new PgClusterException(
+                Reason.NotInitialized, $"{Self.Name} waits until the cluster is initialised: {why}") { Target = Self.Name };
         }
     }
 
@@ -188,20 +199,24 @@ internal sealed class NodeContext : AgentContext
     private protected override PostgresStatus Complete(PostgresStatus status)
     {
         _writes.Follow(status);
-        return status is { Role: NodeRole.Primary, State: NodeState.Running or NodeState.Unknown, PostmasterPid: > 0 } && _writes.Fault is { } fault
+        return status is { Role: NodeRole.Primary, State: NodeState.Running or NodeState.Unknown, PostmasterPid: > 0 }
+            && _writes.Fault is { } fault
             ? status with { State = NodeState.Unknown, RefusesAgent = false, Evidence = fault }
             : status;
     }
 
     private PostgresStatus Judge(PostgresStatus status) =>
-        Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier) ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
+        Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
+            ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
         : WaitsFor is { } why ? status with { Evidence = $"waits until the cluster is initialised: {why}; {status.Evidence}" }
         : status.Restoring ? status with { Evidence = $"{Restoring}; {status.Evidence}" }
-        : status.State != NodeState.Running && LastFailure is { } failure ? status with { Evidence = $"{status.Evidence}; tried last: {failure}" }
+        : status.State != NodeState.Running && LastFailure is { } failure
+            ? status with { Evidence = $"{status.Evidence}; tried last: {failure}" }
         : status;
 
     private string Foreign(ClusterIdentity cluster, PostgresStatus status) =>
-        $"the data directory {Self.DataDirectory} of {Self.Name} is of another cluster: its system identifier is {status.SystemIdentifier}, that of {cluster.Name} is {cluster.SystemIdentifier}";
+        $"the data directory {Self.DataDirectory} of {Self.Name} is of another cluster: "
+            + $"its system identifier is {status.SystemIdentifier}, that of {cluster.Name} is {cluster.SystemIdentifier}";
 
     /// <summary>What a long message begins with; where that only announces what a program said, with its last line.</summary>
     public static string InOneLine(string message)
@@ -250,7 +265,8 @@ internal sealed class NodeContext : AgentContext
     public UpstreamAddress UpstreamOf(string name)
     {
         var node = Config.Nodes.FirstOrDefault(n => n.Name == name)
-            ?? throw new PgClusterException(Reason.NodeNotFound, $"{name} leads, and this node's configuration does not have it") { Target = name };
+            ?? throw new PgClusterException(
+                Reason.NodeNotFound, $"{name} leads, and this node's configuration does not have it") { Target = name };
         return new UpstreamAddress(node.Name, node.Host, node.Port);
     }
 
@@ -261,5 +277,6 @@ internal sealed class NodeContext : AgentContext
     };
 
     /// <summary>host:port of a node, as a standby's status says where it streams from.</summary>
-    public static string TextOf(UpstreamAddress upstream) => string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
+    public static string TextOf(UpstreamAddress upstream) =>
+        string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
 }

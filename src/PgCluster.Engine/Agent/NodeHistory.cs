@@ -5,7 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// What an agent has decided by itself, for the cluster's history. Much of it is decided because the store is away: it is kept, and written after the next look at which the store answers.
+/// What an agent has decided by itself, for the cluster's history. Much of it is decided because the store is away: it is kept, and written
+/// after the next look at which the store answers.
 /// </summary>
 internal sealed class NodeHistory(string node, string cluster, IClusterStore store, TimeProvider time)
 {
@@ -30,7 +31,9 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
         Steps = [],
     };
 
-    /// <summary>The same of an election, held or thought through, that leaves the cluster to a person; with what speaks against each node.</summary>
+    /// <summary>
+    /// The same of an election, held or thought through, that leaves the cluster to a person; with what speaks against each node.
+    /// </summary>
     public OperationReport Describe(string kind, string why, string lost, ElectionVerdict verdict, (DateTimeOffset At, long Clock) began)
     {
         var report = Describe(kind, why, began);
@@ -39,7 +42,11 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
             Node = null,
             Outcome = OperationOutcome.NeedsOperator,
             OldPrimary = lost,
-            Steps = [.. verdict.Candidates.Select(c => new StepReport("candidate", StepPhase.Run, c.Node, 0, report.DurationSeconds, c.Eligible, string.Join("; ", c.Reasons)))],
+            Steps =
+            [
+                .. verdict.Candidates.Select(c =>
+                    new StepReport("candidate", StepPhase.Run, c.Node, 0, report.DurationSeconds, c.Eligible, string.Join("; ", c.Reasons)))
+            ],
         };
     }
 

@@ -77,7 +77,8 @@ internal sealed class NodeJobs(NodeContext node)
         }
         catch (TimeoutException)
         {
-            throw new PgClusterException(Reason.StepTimeout, $"job {id} of {name} is cancelled, but is still cleaning up") { Target = name };
+            throw new PgClusterException(
+                Reason.StepTimeout, $"job {id} of {name} is cancelled, but is still cleaning up") { Target = name };
         }
     }
 
@@ -112,7 +113,9 @@ internal sealed class NodeJobs(NodeContext node)
     }
 
     private PgClusterException Busy(RunningJob job) =>
-        new(Reason.LockHeld, $"{node.Self.Name} is busy with a {job.Info}. Wait until the job has ended, or cancel it with Stop-PgClusterJob")
+        new(
+            Reason.LockHeld,
+            $"{node.Self.Name} is busy with a {job.Info}. Wait until the job has ended, or cancel it with Stop-PgClusterJob")
         {
             Target = node.Self.Name,
         };

@@ -6,7 +6,9 @@ namespace PgCluster.Engine.Agent;
 /// <summary>Log messages of an agent about its node. Ids are stable.</summary>
 internal static partial class NodeLog
 {
-    [LoggerMessage(2001, LogLevel.Information, "Stopping the primary for operation {Operation} to {Target}; it returns by itself after {ExpirySeconds} s")]
+    [LoggerMessage(
+        2001, LogLevel.Information,
+        "Stopping the primary for operation {Operation} to {Target}; it returns by itself after {ExpirySeconds} s")]
     public static partial void Stopping(ILogger logger, string operation, string target, double expirySeconds);
 
     [LoggerMessage(2002, LogLevel.Information, "Promoted for operation {Operation}: timeline {Timeline}, writable after {Milliseconds} ms")]
@@ -69,7 +71,9 @@ internal static partial class NodeLog
     [LoggerMessage(2023, LogLevel.Information, "Restarting PostgreSQL, a {Role}, for operation {Operation}")]
     public static partial void Restarting(ILogger logger, string operation, NodeRole role);
 
-    [LoggerMessage(2024, LogLevel.Warning, "A fast shutdown did not come to its end in {Seconds} s: PostgreSQL is stopped at once, and recovers when it starts")]
+    [LoggerMessage(
+        2024, LogLevel.Warning,
+        "A fast shutdown did not come to its end in {Seconds} s: PostgreSQL is stopped at once, and recovers when it starts")]
     public static partial void ShutdownTooSlow(ILogger logger, double seconds);
 
     [LoggerMessage(2025, LogLevel.Warning, "Clients wait: {Leader} has not been heard of for most of its lease")]
@@ -81,22 +85,31 @@ internal static partial class NodeLog
     [LoggerMessage(2035, LogLevel.Error, "This node cannot lead: {Why}")]
     public static partial void CannotLead(ILogger logger, string why);
 
-    [LoggerMessage(2036, LogLevel.Warning, "Nobody takes over from {Leader}: it led without a guard, because nobody was to take over, and may still run. Bring its agent back, or ask for a forced failover")]
+    [LoggerMessage(
+        2036, LogLevel.Warning,
+        "Nobody takes over from {Leader}: it led without a guard, because nobody was to take over, and may still run. "
+            + "Bring its agent back, or ask for a forced failover")]
     public static partial void AwaitsLastLeader(ILogger logger, string leader);
 
-    [LoggerMessage(2037, LogLevel.Warning, "This node did not come back as a standby of {Primary} by {Method}: tried again in {Seconds} s at the earliest, by Repair-PgClusterNode at once")]
+    [LoggerMessage(
+        2037, LogLevel.Warning,
+        "This node did not come back as a standby of {Primary} by {Method}: tried again in {Seconds} s at the earliest, "
+            + "by Repair-PgClusterNode at once")]
     public static partial void RejoinFailed(ILogger logger, string primary, Rules.RejoinMethod method, double seconds);
 
     [LoggerMessage(2070, LogLevel.Error, "{Why}")]
     public static partial void StartRefused(ILogger logger, string why);
 
-    [LoggerMessage(2071, LogLevel.Warning, "etcd has gone back in time. Until a leader has written its records again, an election needs the vote of every node")]
+    [LoggerMessage(
+        2071, LogLevel.Warning,
+        "etcd has gone back in time. Until a leader has written its records again, an election needs the vote of every node")]
     public static partial void StoreWentBack(ILogger logger);
 
     [LoggerMessage(2072, LogLevel.Warning, "Fetching the WAL up to {Position} from {Source} before the promotion")]
     public static partial void FetchingWal(ILogger logger, State.WalPosition position, string source);
 
-    [LoggerMessage(2073, LogLevel.Warning, "Processes of PostgreSQL have received SIGKILL but have not exited. They are probably waiting for a disk")]
+    [LoggerMessage(
+        2073, LogLevel.Warning, "Processes of PostgreSQL have received SIGKILL but have not exited. They are probably waiting for a disk")]
     public static partial void KillPending(ILogger logger);
 
     [LoggerMessage(2074, LogLevel.Warning, "Cancelling the {Job}: {Why}")]
@@ -111,7 +124,9 @@ internal static partial class NodeLog
     [LoggerMessage(2039, LogLevel.Information, "Set in postgresql.auto.conf, so that logical slots go along with a failover: {Settings}")]
     internal static partial void ReplicationSettings(ILogger logger, string settings);
 
-    [LoggerMessage(2050, LogLevel.Information, "Logical slot {Slot} is marked: standbys copy it, and it goes along with a failover. Its consumer was disconnected once for it")]
+    [LoggerMessage(
+        2050, LogLevel.Information,
+        "Logical slot {Slot} is marked: standbys copy it, and it goes along with a failover. Its consumer was disconnected once for it")]
     internal static partial void SlotMarked(ILogger logger, string slot);
 
     [LoggerMessage(2051, LogLevel.Warning, "Logical slot {Slot} would be lost with a failover, for it cannot be marked: {Why}")]

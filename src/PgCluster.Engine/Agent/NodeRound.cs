@@ -75,7 +75,9 @@ internal sealed class NodeRound(
         return false;
     }
 
-    /// <summary>Right after the leader has left, decides by the last probe and writes no report: clients wait, and the vote probes anew.</summary>
+    /// <summary>
+    /// Right after the leader has left, decides by the last probe and writes no report: clients wait, and the vote probes anew.
+    /// </summary>
     private async Task<bool> TryElectAsync(NodeJob? job, CancellationToken cancellationToken)
     {
         if (!node.Report.IsAlive || node.Status is not { Role: NodeRole.Standby } status)
@@ -142,7 +144,9 @@ internal sealed class NodeRound(
         return action != NodeAction.Wait;
     }
 
-    /// <summary>False when another program has started the server since the probe: it has to be stopped before the lease is released.</summary>
+    /// <summary>
+    /// False when another program has started the server since the probe: it has to be stopped before the lease is released.
+    /// </summary>
     private async Task<bool> MarkIfDeposedAsync(NodeSituation situation, NodeAction action, CancellationToken cancellationToken)
     {
         _isMarkedDeposed = situation.Server.PostmasterPid == 0 && (_isMarkedDeposed || situation.Server.Deposed);

@@ -13,7 +13,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 {
     private const string AgentStops = "the agent stops";
 
-    // How long connections to a dead leader hang while a pooler cannot be paused; whoever starts the server by hand finds its port free after it.
+    // How long connections to a dead leader hang while a pooler cannot be paused; whoever starts the server by hand finds its port free
+    // after it.
     private static readonly TimeSpan HoldAtMost = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
@@ -29,15 +30,21 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private Task _rounds = Task.CompletedTask;
 
-    /// <summary>Makes the agent of <paramref name="self"/>. <paramref name="guard"/> ends the server when this process cannot; <paramref name="hook"/> runs after every round of the role loop.</summary>
+    /// <summary>
+    /// Makes the agent of <paramref name="self"/>. <paramref name="guard"/> ends the server when this process cannot;
+    /// <paramref name="hook"/> runs after every round of the role loop.
+    /// </summary>
     public NodeSupervisor(
-        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store, IClusterPeers peers,
-        HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine, IRoleHook? hook = null)
+        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
+        IClusterPeers peers,
+        HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine,
+        IRoleHook? hook = null)
     {
         var config = membership.Config;
         _node = new NodeContext(self, membership, server, directory, store, peers, consensus, guard, time, logger, version, machine);
         _roles = new RoleLoop(_node, _roleWatch, hook);
-        var synchronous = new SynchronousStandbyLoop(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, _node.IsCutOff, time, logger);
+        var synchronous = new SynchronousStandbyLoop(
+            self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, _node.IsCutOff, time, logger);
         var (check, fitness, rejoin) = (new PrimaryStartCheck(_node, directory), new LeaderFitness(_node), new NodeRejoin(_node));
         var stepDown = new NodeStepDown(_node);
         var start = new ServerStart(_node, stepDown);
@@ -50,7 +57,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _situation = new SituationTracker(_node, fitness, _failsafe, _failover);
         _leaderWatch = new LeaderWatch(_node, election);
         Commands = new NodeCommands(_node, leader, start, election, promotion, _failsafe, rejoin, _roles, _stopping.Token);
-        var actions = new NodeActions(_node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
+        var actions = new NodeActions(
+            _node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
         _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start);
     }
 
@@ -71,12 +79,17 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     {
         get
         {
-            var regular = _node is { Intent.Starting: true, FoundRunning: false } ? TimeSpan.FromMilliseconds(200) : _node.Time.OnBeat(_node.Config.Agent.ProbeInterval);
+            var regular = _node is { Intent.Starting: true, FoundRunning: false }
+                ? TimeSpan.FromMilliseconds(200)
+                : _node.Time.OnBeat(_node.Config.Agent.ProbeInterval);
             return _situation.NextSilence is { } next && next > TimeSpan.Zero && next < regular ? next : regular;
         }
     }
 
-    /// <summary>Goes on from what the agent before this one remembered, null for nothing; when that one has ended its work, and before <see cref="RunAsync"/>.</summary>
+    /// <summary>
+    /// Goes on from what the agent before this one remembered, null for nothing; when that one has ended its work, and before
+    /// <see cref="RunAsync"/>.
+    /// </summary>
     public void GoOnFrom(NodeMemory? memory)
     {
         if (memory is not null)
@@ -109,8 +122,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns when this agent has looked and acted at least once, and nothing that it has begun is unfinished: whoever takes its work over then loses nothing by it, the leadership included, which an agent
-    /// takes up from the one before it.
+    /// Returns when this agent has looked and acted at least once, and nothing that it has begun is unfinished: whoever takes its work over
+    /// then loses nothing by it, the leadership included, which an agent takes up from the one before it.
     /// </summary>
     public override async Task UntilAtRestAsync(CancellationToken cancellationToken)
     {
@@ -120,13 +133,17 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         }
     }
 
-    /// <summary>See <see cref="LeaderLease.AwaitRelief"/>; when <see cref="RunAsync"/> has ended, and before the next agent can begin.</summary>
+    /// <summary>
+    /// See <see cref="LeaderLease.AwaitRelief"/>; when <see cref="RunAsync"/> has ended, and before the next agent can begin.
+    /// </summary>
     public void AwaitRelief() => _node.Lease.AwaitRelief();
 
     /// <summary>See <see cref="LeaderLease.UntilRelievedAsync"/>.</summary>
     public Task UntilRelievedAsync() => _node.Lease.UntilRelievedAsync();
 
-    /// <summary>Withdraws the node's report from the store. The server stays as it is, and for the rest of its lease a leader stays the leader.</summary>
+    /// <summary>
+    /// Withdraws the node's report from the store. The server stays as it is, and for the rest of its lease a leader stays the leader.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();

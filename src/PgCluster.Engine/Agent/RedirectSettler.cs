@@ -11,7 +11,8 @@ namespace PgCluster.Engine.Agent;
 /// <see cref="RedirectDecider"/> says what follows. One round at a time.
 /// </summary>
 internal sealed partial class RedirectSettler(
-    IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger, IReadOnlyList<NodeConfig>? nodes = null)
+    IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger,
+    IReadOnlyList<NodeConfig>? nodes = null)
 {
     // Since when nobody has held the lock, as far as this process has seen, and for which run: an earlier one's time does not count.
     private (Guid Run, long Since)? _unattended;
@@ -55,7 +56,8 @@ internal sealed partial class RedirectSettler(
         {
             // Earlier versions wrote the address alone, with which clients would stay after a failover.
             await store.CommitAsync(
-                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken);
+                [RedirectRecord.Unchanged(entry)],
+                [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken);
         }
 
         if (!locked && standing is { State: RedirectState.Active, InCluster: false, Servers: not null })
@@ -73,9 +75,12 @@ internal sealed partial class RedirectSettler(
             return;
         }
 
-        _unattended = locked ? null : _unattended is { } since && since.Run == redirect.RunId ? since : (redirect.RunId, time.GetTimestamp());
+        _unattended = locked ? null
+            : _unattended is { } since && since.Run == redirect.RunId ? since
+            : (redirect.RunId, time.GetTimestamp());
         var pointer = await server.Queries.ReadPointerAsync(redirect.SourceDatabase, cancellationToken);
-        switch (RedirectDecider.Decide(redirect, pointer, _unattended is { } began ? time.GetElapsedTime(began.Since) : TimeSpan.Zero, patience))
+        switch (RedirectDecider.Decide(
+            redirect, pointer, _unattended is { } began ? time.GetElapsedTime(began.Since) : TimeSpan.Zero, patience))
         {
             case RedirectAction.Activate:
                 LogActivated(redirect.RunId, redirect.ToString(), await RedirectRecord.ActivateAsync(store, redirect, cancellationToken));
@@ -103,9 +108,11 @@ internal sealed partial class RedirectSettler(
             var answers = await search.Answers;
             var next = standing.AtPrimary([.. answers.Where(a => a.WhyNot is null).Select(a => a.Server)]);
             if (next != standing && (await store.CommitAsync(
-                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())], cancellationToken)).Succeeded)
+                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())],
+                cancellationToken)).Succeeded)
             {
-                LogOtherCluster(next.ToString(), string.Join("; ", answers.Select(a => $"{a.Server.ToHostAndPort()}: {a.WhyNot ?? "primary"}")));
+                LogOtherCluster(
+                    next.ToString(), string.Join("; ", answers.Select(a => $"{a.Server.ToHostAndPort()}: {a.WhyNot ?? "primary"}")));
             }
         }
     }

@@ -14,7 +14,10 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
     /// <summary>True while the lease is alive: the store answers.</summary>
     public bool IsAlive => _lease.IsAlive;
 
-    /// <summary>Writes a report, under a new lease where the last one is over. One that says nothing new is written twice in a lease's time only: etcd keeps every write.</summary>
+    /// <summary>
+    /// Writes a report, under a new lease where the last one is over. One that says nothing new is written twice in a lease's time only:
+    /// etcd keeps every write.
+    /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: another agent works under that name.</exception>
     public async Task PutAsync(NodeReport report, CancellationToken cancellationToken)
     {
@@ -53,7 +56,10 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                string.Create(CultureInfo.InvariantCulture, $"another agent works as {node}, at {other}, and this one is at {place}: start each with the name of its own node; where that one has just ended, this one goes on within {timeToLive.TotalSeconds:0.###} s"))
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"another agent works as {node}, at {other}, and this one is at {place}: start each with the name of its own node; "
+                        + $"where that one has just ended, this one goes on within {timeToLive.TotalSeconds:0.###} s"))
             { Target = node };
         }
     }

@@ -1,8 +1,8 @@
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// What the agent means its server to do, which no probe can tell: a stopped server looks the same whoever stopped it. It changes only by the moves below.
-/// The reasons can hold together: a leader may lose its lease while an operation has its server stopped.
+/// What the agent means its server to do, which no probe can tell: a stopped server looks the same whoever stopped it. It changes only by
+/// the moves below. The reasons can hold together: a leader may lose its lease while an operation has its server stopped.
 /// </summary>
 internal sealed record ServerIntent
 {
@@ -37,11 +37,15 @@ internal sealed record ServerIntent
     public ServerIntent Started() => this with { StoppedByAgent = false };
 
     /// <summary>An operation stops the server; without <paramref name="postmaster"/>, it is found to have done so.</summary>
-    public ServerIntent StopFor(string operation, int? postmaster) => this with { StoppedFor = operation, EndsOnCommand = postmaster ?? EndsOnCommand };
+    public ServerIntent StopFor(string operation, int? postmaster) =>
+        this with { StoppedFor = operation, EndsOnCommand = postmaster ?? EndsOnCommand };
 
     /// <summary>The server runs again, as the primary it was or as a standby.</summary>
     public ServerIntent Settle() => this with { StoppedFor = null };
 
-    /// <summary>The operation cannot be settled any more: the agent decides as at its start. Does nothing once another operation has the server stopped.</summary>
+    /// <summary>
+    /// The operation cannot be settled any more: the agent decides as at its start. Does nothing once another operation has the server
+    /// stopped.
+    /// </summary>
     public ServerIntent GiveUp(string operation) => StoppedFor == operation ? this with { StoppedFor = null, Starting = true } : this;
 }

@@ -14,35 +14,37 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
     /// a standby should take over instead.
     /// </summary>
     /// <param name="recovery">What the history says once the server is up; null for nothing.</param>
-    public RunningJob AsPrimary(string? recovery, CancellationToken cancellationToken) => node.Jobs.Start(JobKinds.Start, null, async (job, token) =>
-    {
-        NodeLog.StartingServer(node.Logger, NodeRole.Primary);
-        var (began, name) = (node.History.Now, node.Self.Name);
-        try
+    public RunningJob AsPrimary(string? recovery, CancellationToken cancellationToken) =>
+        node.Jobs.Start(JobKinds.Start, null, async (job, token) =>
         {
-            using var whileLeading = CancellationTokenSource.CreateLinkedTokenSource(token, node.Lease.Token);
-            await node.Server.Process.StartAsync(whileLeading.Token);
-        }
-        catch (Exception e) when (e is PgClusterException or OperationCanceledException or IOException or UnauthorizedAccessException)
-        {
-            // An agent that ends leaves the server to its successor, and a step-down that is under way stops it.
-            if (!cancellationToken.IsCancellationRequested && job.Cancellation is not { ByOperator: false })
+            NodeLog.StartingServer(node.Logger, NodeRole.Primary);
+            var (began, name) = (node.History.Now, node.Self.Name);
+            try
             {
-                await stepDown.RunInJobAsync($"PostgreSQL did not come back in place: {job.Cancellation?.Why ?? e.Message}");
-                OnPrimaryStartEnded?.Invoke(false);
+                using var whileLeading = CancellationTokenSource.CreateLinkedTokenSource(token, node.Lease.Token);
+                await node.Server.Process.StartAsync(whileLeading.Token);
+            }
+            catch (Exception e) when (e is PgClusterException or OperationCanceledException or IOException or UnauthorizedAccessException)
+            {
+                // An agent that ends leaves the server to its successor, and a step-down that is under way stops it.
+                if (!cancellationToken.IsCancellationRequested && job.Cancellation is not { ByOperator: false })
+                {
+                    await stepDown.RunInJobAsync($"PostgreSQL did not come back in place: {job.Cancellation?.Why ?? e.Message}");
+                    OnPrimaryStartEnded?.Invoke(false);
+                }
+
+                throw;
             }
 
-            throw;
-        }
+            node.Jobs.NoteStarted(job);
+            if (recovery is not null)
+            {
+                node.History.Add(
+                    node.History.Describe(OperationKinds.Recover, recovery, began) with { OldPrimary = name, NewPrimary = name });
+            }
 
-        node.Jobs.NoteStarted(job);
-        if (recovery is not null)
-        {
-            node.History.Add(node.History.Describe(OperationKinds.Recover, recovery, began) with { OldPrimary = name, NewPrimary = name });
-        }
-
-        OnPrimaryStartEnded?.Invoke(true);
-    }, cancellationToken);
+            OnPrimaryStartEnded?.Invoke(true);
+        }, cancellationToken);
 
     /// <summary>Starts a standby. If an operator cancels the job, the server is stopped and stays down.</summary>
     public RunningJob AsStandby(CancellationToken cancellationToken) => node.Jobs.Start(JobKinds.Start, null, async (job, token) =>
@@ -52,7 +54,8 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
         try
         {
             var start = node.Server.Process.StartAsync(token);
-            await start.WaitAsync(node.Config.Failover.RestartTimeout, node.Time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await start.WaitAsync(node.Config.Failover.RestartTimeout, node.Time, token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (start.IsCompletedSuccessfully || !(start.IsCompleted || token.IsCancellationRequested))
             {
                 // Also when it is still replaying: from here on, a server that an operator stops stays down.

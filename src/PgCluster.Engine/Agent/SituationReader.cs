@@ -16,7 +16,8 @@ internal static class SituationReader
     public static async Task<StoreReading> ReadAsync(NodeContext node, string? lastLeader, CancellationToken cancellationToken)
     {
         var expected = lastLeader == node.Self.Name ? null : lastLeader;
-        var state = await ClusterState.ReadAsync(node.Store, node.Config, expected is null ? [] : [StoreKeys.Nodes + expected], cancellationToken);
+        var state = await ClusterState.ReadAsync(
+            node.Store, node.Config, expected is null ? [] : [StoreKeys.Nodes + expected], cancellationToken);
         var generation = node.Store.Generation;
         var report = state.Leader is not { Node: var leader } || leader == node.Self.Name ? null
             : leader != expected ? await node.ReportOfAsync(leader, cancellationToken)

@@ -13,7 +13,9 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
     /// <summary>The store as the last round has read it; null before the first.</summary>
     public ClusterState? State { get; private set; }
 
-    /// <summary>Time until the leader's silence means something new; null when no other node leads, or its silence proves nothing.</summary>
+    /// <summary>
+    /// Time until the leader's silence means something new; null when no other node leads, or its silence proves nothing.
+    /// </summary>
     public TimeSpan? NextSilence { get; private set; }
 
     public void MembersChanged()
@@ -23,7 +25,8 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
     }
 
     /// <param name="job">The job that was running when the probe began.</param>
-    public async Task<NodeSituation> UpdateAsync(PostgresStatus status, NodeJob? job, StoreReading reading, CancellationToken cancellationToken)
+    public async Task<NodeSituation> UpdateAsync(
+        PostgresStatus status, NodeJob? job, StoreReading reading, CancellationToken cancellationToken)
     {
         if (node.Records.Follow(reading.State, reading.Generation))
         {
@@ -100,7 +103,8 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         {
             if (!node.IsCurrent(await Members.ReadAsync(node.Store, cancellationToken)))
             {
-                throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed: this agent begins anew with those it has now");
+                throw new PgClusterException(
+                    Reason.PlanStale, "the cluster's nodes have changed: this agent begins anew with those it has now");
             }
         }
         catch

@@ -13,8 +13,9 @@ internal sealed record AgentConfig
     public bool HandoverOnStop { get; init; }
 
     /// <summary>
-    /// Directory in which a daemon of this machine, agent, proxy or observer, gives its sockets and what it knows to the one that is started to follow it; on a file system that a restart of the machine empties.
-    /// Empty for none: a daemon that is started beside the running one finds its address in use.
+    /// Directory in which a daemon of this machine, agent, proxy or observer, gives its sockets and what it knows to the one that is
+    /// started to follow it; on a file system that a restart of the machine empties. Empty for none: a daemon that is started beside the
+    /// running one finds its address in use.
     /// </summary>
     public string HandoffDirectory { get; init; } = "";
 

@@ -66,5 +66,7 @@ internal sealed record ClusterConfig
     /// <summary>The name of the node that somebody means: PG01 is pg01. What was typed where there is no such node.</summary>
     /// <param name="typed">The name as it was typed.</param>
     public string NodeNamed(string typed) =>
-        Nodes.Any(n => n.Name == typed) ? typed : Nodes.FirstOrDefault(n => string.Equals(n.Name, typed, StringComparison.OrdinalIgnoreCase))?.Name ?? typed;
+        Nodes.Any(n => n.Name == typed)
+            ? typed
+            : Nodes.FirstOrDefault(n => string.Equals(n.Name, typed, StringComparison.OrdinalIgnoreCase))?.Name ?? typed;
 }

@@ -70,7 +70,8 @@ sealed class OptionalKind<T>(ConfigKind<T> kind) : ConfigKind<T?>(kind.Unit, $"{
     public override Reading<T?> Read(ConfigValue value, string? directory) =>
         value is ConfigValue.Text { Value: "" } ? new(null) : Convert(kind.Read(value, directory));
 
-    public override Reading<T?> Parse(string text, string? directory) => text.Length == 0 ? new(null) : Convert(kind.Parse(text, directory));
+    public override Reading<T?> Parse(string text, string? directory) =>
+        text.Length == 0 ? new(null) : Convert(kind.Parse(text, directory));
 
     public override string Write(T? value) => value is { } given ? kind.Write(given) : TomlText.Quote("");
 
@@ -111,10 +112,13 @@ sealed class ListKind<T>(ConfigKind<T> item, string unit, string expected) : Con
 
 /// <summary>A TOML array of a program and its arguments, or an empty one; in one text they are separated by commas.</summary>
 sealed class CommandLineKind() : ConfigKind<ConfigList<string>>(
-    "program and arguments", "a program with its arguments such as [\"/usr/local/bin/roles\", \"--quiet\"], without control characters, or an empty array for none")
+    "program and arguments",
+    "a program with its arguments such as [\"/usr/local/bin/roles\", \"--quiet\"], without control characters, or an empty array for none")
 {
     public override Reading<ConfigList<string>> Read(ConfigValue value, string? directory) =>
-        value is ConfigValue.List list && list.Items.All(item => item is ConfigValue.Text) ? Check([.. list.Items.Select(item => ((ConfigValue.Text)item).Value)]) : Refused;
+        value is ConfigValue.List list && list.Items.All(item => item is ConfigValue.Text)
+            ? Check([.. list.Items.Select(item => ((ConfigValue.Text)item).Value)])
+            : Refused;
 
     public override Reading<ConfigList<string>> Parse(string text, string? directory) =>
         text.Length == 0 ? new([]) : Check(text.Split(',', StringSplitOptions.TrimEntries));
@@ -129,7 +133,9 @@ sealed class CommandLineKind() : ConfigKind<ConfigList<string>>(
 sealed class NamesKind(string unit, string expected, Func<string, bool> isOne) : ConfigKind<ConfigList<string>>(unit, expected)
 {
     public override Reading<ConfigList<string>> Read(ConfigValue value, string? directory) =>
-        value is ConfigValue.List list && list.Items.All(item => item is ConfigValue.Text) ? Check([.. list.Items.Select(item => ((ConfigValue.Text)item).Value.Trim())]) : Refused;
+        value is ConfigValue.List list && list.Items.All(item => item is ConfigValue.Text)
+            ? Check([.. list.Items.Select(item => ((ConfigValue.Text)item).Value.Trim())])
+            : Refused;
 
     public override Reading<ConfigList<string>> Parse(string text, string? directory) =>
         text.Length == 0 ? new([]) : Check(text.Split(',', StringSplitOptions.TrimEntries));
@@ -137,5 +143,8 @@ sealed class NamesKind(string unit, string expected, Func<string, bool> isOne) :
     public override string Write(ConfigList<string> value) => $"[{string.Join(", ", value.Select(TomlText.Quote))}]";
 
     Reading<ConfigList<string>> Check(string[] names) =>
-        names.Any(name => !isOne(name) || name.Any(char.IsControl)) || names.Distinct(StringComparer.OrdinalIgnoreCase).Count() < names.Length ? Refused : new([.. names]);
+        names.Any(name => !isOne(name) || name.Any(char.IsControl))
+            || names.Distinct(StringComparer.OrdinalIgnoreCase).Count() < names.Length
+            ? Refused
+            : new([.. names]);
 }

@@ -54,7 +54,8 @@ static class ConfigKinds
         "key", "a key that begins with / and does not end with one", (text, _) => IsKey(text) ? new(text) : null, text => text);
 
     public static ConfigKind<string> XPath { get; } = new TextKind<string>(
-        "XPath", "an XPath 1.0 that selects elements such as \"//node[...]\", or an empty string for none", (text, _) => IsXPath(text) ? new(text) : null, text => text);
+        "XPath", "an XPath 1.0 that selects elements such as \"//node[...]\", or an empty string for none",
+        (text, _) => IsXPath(text) ? new(text) : null, text => text);
 
     public static ConfigKind<ConfigList<string>> Endpoints { get; } = new ListKind<string>(
         new TextKind<string>("URL", "a URL", (text, _) => Endpoint(text), text => text),
@@ -64,14 +65,19 @@ static class ConfigKinds
     public static ConfigKind<ConfigList<string>> CommandLine { get; } = new CommandLineKind();
 
     public static ConfigKind<ConfigList<string>> CertificateNames { get; } = new NamesKind(
-        "names", "different names such as [\"ann\", \"backup.example.org\"], without control characters, or an empty array", name => name.Length > 0);
+        "names", "different names such as [\"ann\", \"backup.example.org\"], without control characters, or an empty array",
+        name => name.Length > 0);
 
     public static ConfigKind<ConfigList<string>> SlotNames { get; } = new NamesKind(
-        "slot names", "different slot names such as [\"barman\"], of up to 63 lower-case letters, digits and underscores and not beginning with pgcluster_, or an empty array",
-        name => name.Length is > 0 and < 64 && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c == '_') && !name.StartsWith("pgcluster_", StringComparison.Ordinal));
+        "slot names",
+        "different slot names such as [\"barman\"], of up to 63 lower-case letters, digits and underscores and not beginning with "
+            + "pgcluster_, or an empty array",
+        name => name.Length is > 0 and < 64 && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c == '_')
+            && !name.StartsWith("pgcluster_", StringComparison.Ordinal));
 
     public static ConfigKind<ConfigList<string>> Networks { get; } = new NamesKind(
-        "addresses", "different IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array", text => HostPort.NetworkOf(text) is not null);
+        "addresses", "different IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array",
+        text => HostPort.NetworkOf(text) is not null);
 
     public static ConfigKind<bool> TrueOrFalse { get; } = new BooleanKind();
 
@@ -119,7 +125,8 @@ static class ConfigKinds
     /// <summary>In snake case: StrictMajority is strict_majority.</summary>
     static string Written<T>(T value)
         where T : struct, Enum =>
-        string.Concat(value.ToString().Select((c, i) => char.IsUpper(c) && i > 0 ? "_" + char.ToLowerInvariant(c) : char.ToLowerInvariant(c).ToString()));
+        string.Concat(value.ToString()
+            .Select((c, i) => char.IsUpper(c) && i > 0 ? "_" + char.ToLowerInvariant(c) : char.ToLowerInvariant(c).ToString()));
 
     static string FullPath(string path, string? directory)
     {

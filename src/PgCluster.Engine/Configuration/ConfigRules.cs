@@ -54,19 +54,28 @@ internal static class ConfigRules
     {
         if (tls.Operators.Count > 0 && !tls.Enabled)
         {
-            yield return new(["tls.operators", "tls.ca_file"], "tls.operators without tls.ca_file; expected the certificates by whose names operators are known");
+            yield return new(
+                ["tls.operators", "tls.ca_file"],
+                "tls.operators without tls.ca_file; expected the certificates by whose names operators are known");
         }
 
         foreach (var name in tls.DataLossOperators.Except(tls.Operators, StringComparer.OrdinalIgnoreCase))
         {
-            yield return new(["tls.data_loss_operators", "tls.operators"], $"tls.data_loss_operators has {TomlText.Quote(name)}; expected names that stand in tls.operators too");
+            yield return new(
+                ["tls.data_loss_operators", "tls.operators"],
+                $"tls.data_loss_operators has {TomlText.Quote(name)}; expected names that stand in tls.operators too");
         }
     }
 
-    // Whoever overhears that password needs no operator's certificate. A file without operators may be older than this rule, and gets a warning.
-    static IEnumerable<ConfigViolation> EtcdPasswordHidden(ClusterConfig config) => config.Tls.Operators.Count == 0 || config.Etcd.User.Length == 0 ? []
-        : config.Etcd.Endpoints.Where(endpoint => new Uri(endpoint) is { Scheme: "http" } uri && !HostPort.IsLoopback(uri.IdnHost)).Select(endpoint =>
-            new ConfigViolation(["etcd.endpoints", "etcd.user"], $"etcd's password would go to {endpoint} in clear text; expected https:// where tls.operators is set"));
+    // Whoever overhears that password needs no operator's certificate. A file without operators may be older than this rule, and gets a
+    // warning.
+    static IEnumerable<ConfigViolation> EtcdPasswordHidden(ClusterConfig config) =>
+        config.Tls.Operators.Count == 0 || config.Etcd.User.Length == 0 ? []
+            : config.Etcd.Endpoints.Where(endpoint => new Uri(endpoint) is { Scheme: "http" } uri && !HostPort.IsLoopback(uri.IdnHost))
+                .Select(endpoint =>
+                    new ConfigViolation(
+                        ["etcd.endpoints", "etcd.user"],
+                        $"etcd's password would go to {endpoint} in clear text; expected https:// where tls.operators is set"));
 
     static IEnumerable<ConfigViolation> Unique(string section, IEnumerable<string> names)
     {
@@ -97,14 +106,17 @@ internal static class ConfigRules
             {
                 yield return new([path, "rejoin.slots"], string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{path} is {TomlText.Quote(name)}, which is too long for the name of its replication slot; expected at most {SlotName.LongestNode} characters, or rejoin.slots = false"));
+                    $"{path} is {TomlText.Quote(name)}, which is too long for the name of its replication slot; "
+                        + $"expected at most {SlotName.LongestNode} characters, or rejoin.slots = false"));
             }
-            else if (!firsts.TryAdd(SlotName.Of(name), index) && !string.Equals(name, config.Nodes[firsts[SlotName.Of(name)]].Name, StringComparison.OrdinalIgnoreCase))
+            else if (!firsts.TryAdd(SlotName.Of(name), index)
+                && !string.Equals(name, config.Nodes[firsts[SlotName.Of(name)]].Name, StringComparison.OrdinalIgnoreCase))
             {
                 var (first, other) = ($"nodes[{firsts[SlotName.Of(name)]}].name", config.Nodes[firsts[SlotName.Of(name)]].Name);
                 yield return new(
                     [first, path],
-                    $"{path} is {TomlText.Quote(name)} and {first} {TomlText.Quote(other)}: both would have the replication slot {SlotName.Of(name)}; expected names that differ in a letter or digit, or rejoin.slots = false");
+                    $"{path} is {TomlText.Quote(name)} and {first} {TomlText.Quote(other)}: both would have the replication slot "
+                        + $"{SlotName.Of(name)}; expected names that differ in a letter or digit, or rejoin.slots = false");
             }
         }
     }
@@ -119,7 +131,9 @@ internal static class ConfigRules
             if (!firsts.TryAdd(place, index))
             {
                 var (first, second) = ($"nodes[{firsts[place]}].{option}", $"nodes[{index}].{option}");
-                yield return new([first, second], $"{second} leads to {TomlText.Quote(address.ToString())} like {first}; expected an address that no other node has");
+                yield return new(
+                    [first, second],
+                    $"{second} leads to {TomlText.Quote(address.ToString())} like {first}; expected an address that no other node has");
             }
         }
     }
@@ -130,12 +144,14 @@ internal static class ConfigRules
     static IEnumerable<ConfigViolation> PgcmAddresses(ClusterConfig config)
     {
         // It goes without certificates there: nothing else may be served at that address.
-        foreach (var (index, node) in config.Nodes.Index().Where(n => n.Item.Pgcm is not null && (n.Item.Pgcm == n.Item.Agent || n.Item.Pgcm == n.Item.Http)))
+        foreach (var (index, node) in config.Nodes.Index()
+            .Where(n => n.Item.Pgcm is not null && (n.Item.Pgcm == n.Item.Agent || n.Item.Pgcm == n.Item.Http)))
         {
             var other = node.Pgcm == node.Agent ? "agent" : "http";
             yield return new(
                 [$"nodes[{index}].pgcm", $"nodes[{index}].{other}"],
-                $"nodes[{index}].pgcm leads to {TomlText.Quote(node.Pgcm!.ToString())} like nodes[{index}].{other}; expected an address of its own");
+                $"nodes[{index}].pgcm leads to {TomlText.Quote(node.Pgcm!.ToString())} like nodes[{index}].{other}; "
+                    + $"expected an address of its own");
         }
     }
 
@@ -163,7 +179,8 @@ internal static class ConfigRules
                 ["synchronous.standbys", "synchronous.mode"],
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"synchronous.standbys ({synchronous.Standbys}) with {mode} is more than the {Math.Max(others, 0)} standbys that [[nodes]] without no_failover leave beside a primary; expected at most that many"));
+                    $"synchronous.standbys ({synchronous.Standbys}) with {mode} is more than the {Math.Max(others, 0)} standbys that "
+                        + $"[[nodes]] without no_failover leave beside a primary; expected at most that many"));
         }
 
         if (synchronous.Mode != SynchronousMode.Performance && synchronous.Standbys >= config.Roles.Voters)
@@ -172,7 +189,8 @@ internal static class ConfigRules
                 ["roles.voters", "synchronous.standbys"],
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"roles.voters ({config.Roles.Voters}) with {mode} leaves fewer voters beside the primary than synchronous.standbys ({synchronous.Standbys}) asks for; expected at least {synchronous.Standbys + 1}"));
+                    $"roles.voters ({config.Roles.Voters}) with {mode} leaves fewer voters beside the primary than synchronous.standbys "
+                        + $"({synchronous.Standbys}) asks for; expected at least {synchronous.Standbys + 1}"));
         }
     }
 

@@ -61,7 +61,8 @@ internal static class ConfigSchema
             { "cert_file", OptionalPath, t => t.CertFile, (t, v) => t with { CertFile = v }, "PEM file with this process's certificate." },
             { "key_file", OptionalPath, t => t.KeyFile, (t, v) => t with { KeyFile = v }, "PEM file with the key of that certificate." },
             { "operators", CertificateNames, t => t.Operators, (t, v) => t with { Operators = v },
-                "Names in the certificates of people and scripts that may change the cluster; other certificates only read then. Empty: every certificate of the CA may do everything." },
+                "Names in the certificates of people and scripts that may change the cluster; other certificates only read then. Empty: "
+                    + "every certificate of the CA may do everything." },
             { "data_loss_operators", CertificateNames, t => t.DataLossOperators, (t, v) => t with { DataLossOperators = v },
                 "Those of the operators who may force a failover that can lose acknowledged commits." },
         },
@@ -75,11 +76,14 @@ internal static class ConfigSchema
             { "password_file", OptionalPath, p => p.PasswordFile, (p, v) => p with { PasswordFile = v },
                 "File with that role's password; empty for none." },
             { "ca_file", OptionalPath, p => p.CaFile, (p, v) => p with { CaFile = v },
-                "PEM file with the CA of the servers' certificates: other nodes are reached with sslmode=verify-full then. Empty to leave that to primary_conninfo." },
+                "PEM file with the CA of the servers' certificates: other nodes are reached with sslmode=verify-full then. "
+                    + "Empty to leave that to primary_conninfo." },
             { "authentication", Choice<ServerAuthentication>(), p => p.Authentication, (p, v) => p with { Authentication = v },
-                "How another node's server may ask for a password: not in clear text unless its certificate is checked, by SCRAM only, or in any way." },
+                "How another node's server may ask for a password: not in clear text unless its certificate is checked, by SCRAM only, "
+                    + "or in any way." },
             { "allow_from", Networks, p => p.AllowFrom, (p, v) => p with { AllowFrom = v },
-                "Networks of applications. They are written into pg_hba.conf when a cluster or a pooler is created; later changes have no effect there." },
+                "Networks of applications. They are written into pg_hba.conf when a cluster or a pooler is created; "
+                    + "later changes have no effect there." },
             { "replication_user", NonEmptyText, p => p.ReplicationUser, (p, v) => p with { ReplicationUser = v },
                 "Role standbys stream as." },
             { "connect_timeout", Duration(), p => p.ConnectTimeout, (p, v) => p with { ConnectTimeout = v },
@@ -125,10 +129,16 @@ internal static class ConfigSchema
         new TableSection<RejoinConfig>("rejoin", "What an agent may do by itself to bring its node back as a standby.",
             c => c.Rejoin, (c, s) => c with { Rejoin = s })
         {
-            { "rewind", TrueOrFalse, r => r.Rewind, (r, v) => r with { Rewind = v }, "True when WAL that only this node has may be taken back (pg_rewind)." },
+            {
+                "rewind", TrueOrFalse, r => r.Rewind, (r, v) => r with { Rewind = v },
+                "True when WAL that only this node has may be taken back (pg_rewind)."
+            },
             { "base_backup", TrueOrFalse, r => r.BaseBackup, (r, v) => r with { BaseBackup = v },
                 "True when a new base backup may replace the data directory, where nothing less helps." },
-            { "keep_copy", TrueOrFalse, r => r.KeepCopy, (r, v) => r with { KeepCopy = v }, "True when what is discarded is kept beside the data directory." },
+            {
+                "keep_copy", TrueOrFalse, r => r.KeepCopy, (r, v) => r with { KeepCopy = v },
+                "True when what is discarded is kept beside the data directory."
+            },
             { "keep_wal_limit", Size, r => r.KeepWalLimit, (r, v) => r with { KeepWalLimit = v },
                 "Disk space for the WAL that rewinds and base backups discard; the oldest is removed first, and 0 keeps none." },
             { "slots", TrueOrFalse, r => r.Slots, (r, v) => r with { Slots = v },
@@ -136,7 +146,8 @@ internal static class ConfigSchema
             { "logical_slots", TrueOrFalse, r => r.LogicalSlots, (r, v) => r with { LogicalSlots = v },
                 "True when logical slots go along with a failover (PostgreSQL 17 and later)." },
             { "external_slots", SlotNames, r => r.ExternalSlots, (r, v) => r with { ExternalSlots = v },
-                "Physical replication slots of other programs, such as Barman or pg_receivewal, that every node keeps, so that they survive a failover." },
+                "Physical replication slots of other programs, such as Barman or pg_receivewal, that every node keeps, "
+                    + "so that they survive a failover." },
             { "slot_wal_limit", Size, r => r.SlotWalLimit, (r, v) => r with { SlotWalLimit = v },
                 "WAL that is kept for a node which does not stream; beyond that its slot is dropped." },
         },
@@ -144,9 +155,11 @@ internal static class ConfigSchema
             c => c.Failover, (c, s) => c with { Failover = s })
         {
             { "mode", Choice<FailoverMode>(), f => f.Mode, (f, v) => f with { Mode = v },
-                "What the agents do when the primary is gone: replace it, say in the history what they would do, or leave it to a person." },
+                "What the agents do when the primary is gone: replace it, say in the history what they would do, "
+                    + "or leave it to a person." },
             { "primary_crash", Choice<CrashPolicy>(), f => f.PrimaryCrash, (f, v) => f with { PrimaryCrash = v },
-                "What is done when the primary's PostgreSQL dies: hand over, restart in place, or hand over when a synchronous standby has every commit." },
+                "What is done when the primary's PostgreSQL dies: hand over, restart in place, or hand over when a synchronous standby has "
+                    + "every commit." },
             { "restart_timeout", Duration(), f => f.RestartTimeout, (f, v) => f with { RestartTimeout = v },
                 "How long a primary may be in crash recovery before a standby replaces it. Recovery continues while no standby can." },
             { "health_check_timeout", Duration(), f => f.HealthCheckTimeout, (f, v) => f with { HealthCheckTimeout = v },
@@ -196,7 +209,10 @@ internal static class ConfigSchema
         {
             { "mode", Choice<SynchronousMode>(), s => s.Mode, (s, v) => s with { Mode = v },
                 "Leave synchronous_standby_names to the operator, wait for nobody, wait for the standbys there are, or always wait." },
-            { "standbys", Integer("standbys", 1, 100), s => s.Standbys, (s, v) => s with { Standbys = v }, "How many standbys a commit waits for." },
+            {
+                "standbys", Integer("standbys", 1, 100), s => s.Standbys, (s, v) => s with { Standbys = v },
+                "How many standbys a commit waits for."
+            },
             { "method", Choice<SynchronousMethod>(), s => s.Method, (s, v) => s with { Method = v },
                 "Name every standby that may be and take the quickest, or name only the preferred ones." },
             { "max_lag", Size, s => s.MaxLag, (s, v) => s with { MaxLag = v },
@@ -212,7 +228,8 @@ internal static class ConfigSchema
             { "adjustment_interval", Duration(OneSecond), r => r.AdjustmentInterval, (r, v) => r with { AdjustmentInterval = v },
                 "Time between two adjustments; a node that comes, goes, fails or is well again is acted on at once." },
             { "hook", CommandLine, r => r.Hook, (r, v) => r with { Hook = v },
-                "A program with its arguments that the leader runs after every adjustment, with the plan as JSON on standard input; empty for none." },
+                "A program with its arguments that the leader runs after every adjustment, with the plan as JSON on standard input; "
+                    + "empty for none." },
             { "hook_timeout", Duration(), r => r.HookTimeout, (r, v) => r with { HookTimeout = v },
                 "How long the hook may take; it is killed after that." },
         },

@@ -42,7 +42,9 @@ internal sealed record FailoverConfig
     /// <summary>Bytes of WAL a target may lag behind before a planned failover refuses.</summary>
     public long MaxLag { get; init; } = 16L << 20;
 
-    /// <summary>Bytes of WAL that an automatic failover may lose where replication is asynchronous; null for <see cref="MaxLag"/>.</summary>
+    /// <summary>
+    /// Bytes of WAL that an automatic failover may lose where replication is asynchronous; null for <see cref="MaxLag"/>.
+    /// </summary>
     public long? MaxDataLoss { get; init; }
 
     /// <summary>The bound in force. Configurations from before <see cref="MaxDataLoss"/> set it with <see cref="MaxLag"/>.</summary>

@@ -3,7 +3,9 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>How the observers look at the nodes and agree on who is well. How the times nest is in <see cref="BudgetRules"/>.</summary>
 internal sealed record HealthConfig
 {
-    /// <summary>Time between two reports of an observer. It looks at the nodes for each, or for every other one while all are well.</summary>
+    /// <summary>
+    /// Time between two reports of an observer. It looks at the nodes for each, or for every other one while all are well.
+    /// </summary>
     public TimeSpan Interval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>Budget of one look at all nodes.</summary>

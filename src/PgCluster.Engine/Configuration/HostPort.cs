@@ -51,7 +51,8 @@ internal sealed record HostPort(string Host, int Port)
     public static bool IsPort(long port) => port is >= 1 and <= 65535;
 
     /// <summary>True for a host that only this machine can reach.</summary>
-    public static bool IsLoopback(string host) => host == "localhost" || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
+    public static bool IsLoopback(string host) =>
+        host == "localhost" || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
 
     /// <summary>Reads an address or a network; null when it is neither.</summary>
     public static IPNetwork? NetworkOf(string text) =>

@@ -25,11 +25,14 @@ internal sealed record NodeConfig
     public required HostPort Http { get; init; }
 
     /// <summary>
-    /// Where the gRPC service of pgsql-cluster-manager is reached, in plain text and without asking who calls: its own agent serves it there until ours takes its place, which then does. Null for nowhere.
+    /// Where the gRPC service of pgsql-cluster-manager is reached, in plain text and without asking who calls: its own agent serves it
+    /// there until ours takes its place, which then does. Null for nowhere.
     /// </summary>
     public HostPort? Pgcm { get; init; }
 
-    /// <summary>PostgreSQL's data directory on the node; empty where no agent runs by this configuration, or where Pacemaker knows it.</summary>
+    /// <summary>
+    /// PostgreSQL's data directory on the node; empty where no agent runs by this configuration, or where Pacemaker knows it.
+    /// </summary>
     public string DataDirectory { get; init; } = "";
 
     /// <summary>The server's postgresql.conf; empty when the agent is to find it.</summary>

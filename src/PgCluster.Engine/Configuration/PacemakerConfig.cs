@@ -21,6 +21,9 @@ internal sealed record PacemakerConfig
     /// <summary>XPath of the node that is the synchronous standby; empty for the status that the resource agent gives it.</summary>
     public string SynchronousXpath { get; init; } = "";
 
-    /// <summary>True when an agent may remove the lock file of a server that was the primary, and have Pacemaker start it, once it is proven that the primary has all it has.</summary>
+    /// <summary>
+    /// True when an agent may remove the lock file of a server that was the primary, and have Pacemaker start it, once it is proven that
+    /// the primary has all it has.
+    /// </summary>
     public bool ClearLockFile { get; init; } = true;
 }

@@ -3,8 +3,10 @@ using System.Net;
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>
-/// A configuration file of pgsql-cluster-manager read as one of ours. Its keys stand at the root and have dashes. Tables of ours in the same file go before them and say what it has no word for (<c>[tls]</c>), so that one file
-/// serves both products while a cluster is moved node by node. Two values are not taken over: an XPath that selects the status LATEST, which a dead primary keeps, and a password, which belongs into a file of its own.
+/// A configuration file of pgsql-cluster-manager read as one of ours. Its keys stand at the root and have dashes. Tables of ours in the
+/// same file go before them and say what it has no word for (<c>[tls]</c>), so that one file serves both products while a cluster is moved
+/// node by node. Two values are not taken over: an XPath that selects the status LATEST, which a dead primary keeps, and a password, which
+/// belongs into a file of its own.
 /// </summary>
 static class PgcmFile
 {
@@ -92,7 +94,9 @@ static class PgcmFile
 
             context.Problem(
                 context.InFile(unknown.KeyPosition),
-                $"unknown key {TomlText.Quote(unknown.Key)}; " + (Suggestion.For(unknown.Key, Keys) is { } near ? $"did you mean {near}?" : "expected a key of pgsql-cluster-manager, or a table of ours"));
+                $"unknown key {TomlText.Quote(unknown.Key)}; " + (Suggestion.For(unknown.Key, Keys) is { } near
+                    ? $"did you mean {near}?"
+                    : "expected a key of pgsql-cluster-manager, or a table of ours"));
         }
 
         foreach (var (name, key) in ReadAs)
@@ -105,7 +109,11 @@ static class PgcmFile
 
         var sections = new Dictionary<string, List<ConfigEntry>>(StringComparer.Ordinal)
         {
-            ["cluster"] = [Entry("name", ClusterName(keys.GetValueOrDefault(Namespace)), keys.GetValueOrDefault(Namespace)), Entry("manager", "pacemaker")],
+            ["cluster"] =
+            [
+                Entry("name", ClusterName(keys.GetValueOrDefault(Namespace)), keys.GetValueOrDefault(Namespace)),
+                Entry("manager", "pacemaker")
+            ],
             ["synchronous"] = [Entry("mode", "manual")],
         };
         if (!keys.ContainsKey(Namespace))
@@ -141,10 +149,13 @@ static class PgcmFile
     static ConfigEntry Nodes(Dictionary<string, ConfigEntry> keys, BindContext context)
     {
         var written = keys.GetValueOrDefault(Endpoints);
-        var endpoints = written?.Value is ConfigValue.List list ? list.Items : [.. (written is null ? DefaultEndpoints : []).Select(e => new ConfigValue.Text(e, Start))];
+        var endpoints = written?.Value is ConfigValue.List list
+            ? list.Items
+            : [.. (written is null ? DefaultEndpoints : []).Select(e => new ConfigValue.Text(e, Start))];
         if (written is { Value: not ConfigValue.List })
         {
-            context.Problem(context.InFile(written.Value.Position), $"{Endpoints} is no array; expected one such as [\"pg01:8080\", \"pg02:8080\"]");
+            context.Problem(
+                context.InFile(written.Value.Position), $"{Endpoints} is no array; expected one such as [\"pg01:8080\", \"pg02:8080\"]");
         }
 
         var nodes = new List<ConfigValue>();
@@ -153,7 +164,9 @@ static class PgcmFile
         {
             if (endpoint is not ConfigValue.Text { Value: var text } || HostPort.TryParse(text) is not { } address)
             {
-                context.Problem(context.InFile(endpoint.Position), $"{Endpoints} has something that is no address; expected host:port such as \"pg01:8080\"");
+                context.Problem(
+                    context.InFile(endpoint.Position),
+                    $"{Endpoints} has something that is no address; expected host:port such as \"pg01:8080\"");
                 continue;
             }
 
@@ -162,7 +175,8 @@ static class PgcmFile
             {
                 context.Problem(
                     context.InFile(endpoint.Position),
-                    $"{TomlText.Quote(text)} of {Endpoints} does not say what Pacemaker calls this node; expected a host name that is the node's name, or [[nodes]] with name, host, agent, http and pgcm = {TomlText.Quote(text)}");
+                    $"{TomlText.Quote(text)} of {Endpoints} does not say what Pacemaker calls this node; expected a host name that is the "
+                        + $"node's name, or [[nodes]] with name, host, agent, http and pgcm = {TomlText.Quote(text)}");
                 continue;
             }
 
@@ -177,9 +191,14 @@ static class PgcmFile
                 endpoint.Position));
         }
 
-        if (keys.TryGetValue(BindAddress, out var bind) && (bind.Value is not ConfigValue.Text { Value: var at } || !ports.Exists(port => at.EndsWith($":{port}", StringComparison.Ordinal))))
+        if (keys.TryGetValue(BindAddress, out var bind)
+            && (bind.Value is not ConfigValue.Text { Value: var at }
+                || !ports.Exists(port => at.EndsWith($":{port}", StringComparison.Ordinal))))
         {
-            context.Problem(context.InFile(bind.Value.Position), $"{BindAddress} has a port that no address of {Endpoints} has; expected the same one, as that is where the agent listens and is looked for");
+            context.Problem(
+                context.InFile(bind.Value.Position),
+                $"{BindAddress} has a port that no address of {Endpoints} has; expected the same one, as that is where the agent listens "
+                    + $"and is looked for");
         }
 
         var position = written?.KeyPosition ?? Start;
@@ -191,7 +210,10 @@ static class PgcmFile
     {
         if (keys.TryGetValue(Password, out var password) && password.Value is not ConfigValue.Text { Value: "" })
         {
-            context.Problem(context.InFile(password.Value.Position), $"{Password} stands in a file that many may read; expected [[poolers]] with password_file, the path of a file with nothing but the password");
+            context.Problem(
+                context.InFile(password.Value.Position),
+                $"{Password} stands in a file that many may read; expected [[poolers]] with password_file, the path of a file with nothing "
+                    + $"but the password");
         }
 
         List<ConfigEntry> common = [];
@@ -210,13 +232,21 @@ static class PgcmFile
         if (keys.TryGetValue(Port, out var port))
         {
             // A string there.
-            common.Add(port with { Key = "port", Value = port.Value is ConfigValue.Text { Value: var text } && long.TryParse(text, System.Globalization.CultureInfo.InvariantCulture, out var number) ? new ConfigValue.Integer(number, port.Value.Position) : port.Value });
+            common.Add(port with
+            {
+                Key = "port",
+                Value = port.Value is ConfigValue.Text { Value: var text }
+                    && long.TryParse(text, System.Globalization.CultureInfo.InvariantCulture, out var number)
+                    ? new ConfigValue.Integer(number, port.Value.Position)
+                    : port.Value
+            });
         }
 
         var poolers = new List<ConfigValue>();
         foreach (var node in (nodes.Value as ConfigValue.List)?.Items.OfType<ConfigValue.Table>() ?? [])
         {
-            if (node.Entries.FirstOrDefault(e => e.Key == "name") is { } name && node.Entries.FirstOrDefault(e => e.Key == "host") is { } host)
+            if (node.Entries.FirstOrDefault(e => e.Key == "name") is { } name
+                && node.Entries.FirstOrDefault(e => e.Key == "host") is { } host)
             {
                 poolers.Add(new ConfigValue.Table([name, host, name with { Key = "node" }, .. common], node.Position));
             }
@@ -228,16 +258,21 @@ static class PgcmFile
     static ConfigEntry Merge(string section, List<ConfigEntry> translated, ConfigEntry? own) => own switch
     {
         null => new ConfigEntry(section, translated[0].KeyPosition, new ConfigValue.Table(translated, translated[0].KeyPosition)),
-        { Value: ConfigValue.Table table } => own with { Value = table with { Entries = [.. table.Entries, .. translated.Where(entry => table.Entries.All(o => o.Key != entry.Key))] } },
+        { Value: ConfigValue.Table table } => own with
+        {
+            Value = table with { Entries = [.. table.Entries, .. translated.Where(entry => table.Entries.All(o => o.Key != entry.Key))] }
+        },
         _ => own,
     };
 
     static string ClusterName(ConfigEntry? prefix) =>
         prefix?.Value is ConfigValue.Text { Value: var text } && text.Split('/')[^1] is { Length: > 0 } name ? name : UnnamedCluster;
 
-    static bool SelectsLatest(ConfigEntry xpath) => xpath.Value is ConfigValue.Text { Value: var text } && text.Contains("LATEST", StringComparison.Ordinal);
+    static bool SelectsLatest(ConfigEntry xpath) =>
+        xpath.Value is ConfigValue.Text { Value: var text } && text.Contains("LATEST", StringComparison.Ordinal);
 
     static ConfigEntry Entry(string key, string value, ConfigEntry? at = null) => EntryAt(key, value, at?.Value.Position ?? Start);
 
-    static ConfigEntry EntryAt(string key, string value, SourcePosition position) => new(key, position, new ConfigValue.Text(value, position));
+    static ConfigEntry EntryAt(string key, string value, SourcePosition position) =>
+        new(key, position, new ConfigValue.Text(value, position));
 }

@@ -40,6 +40,9 @@ internal sealed record PostgresConfig
     /// <summary>Role standbys stream as.</summary>
     public string ReplicationUser { get; init; } = "postgres";
 
-    /// <summary>Budget of one connection attempt, and of one look at a server: an agent says that its server is silent while its caller still listens.</summary>
+    /// <summary>
+    /// Budget of one connection attempt, and of one look at a server: an agent says that its server is silent while its caller still
+    /// listens.
+    /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(1.5);
 }

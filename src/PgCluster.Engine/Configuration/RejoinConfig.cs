@@ -18,10 +18,15 @@ internal sealed record RejoinConfig
     /// <summary>Physical replication slots of other programs that every node keeps.</summary>
     public ConfigList<string> ExternalSlots { get; init; } = [];
 
-    /// <summary>True when every server keeps WAL for every other node in a physical replication slot, and standbys stream through theirs.</summary>
+    /// <summary>
+    /// True when every server keeps WAL for every other node in a physical replication slot, and standbys stream through theirs.
+    /// </summary>
     public bool Slots { get; init; } = true;
 
-    /// <summary>True when logical slots go along with a failover, from PostgreSQL 17 on: they are marked for it, and standbys copy them. Needs <see cref="Slots"/>.</summary>
+    /// <summary>
+    /// True when logical slots go along with a failover, from PostgreSQL 17 on: they are marked for it, and standbys copy them. Needs
+    /// <see cref="Slots"/>.
+    /// </summary>
     public bool LogicalSlots { get; init; } = true;
 
     /// <summary>Bytes of WAL that the leader keeps for a node which does not stream; beyond that its slot is dropped.</summary>

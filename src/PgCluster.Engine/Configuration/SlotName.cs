@@ -6,7 +6,9 @@ internal static class SlotName
     /// <summary>What the name of every slot of ours begins with.</summary>
     public const string Prefix = "pgcluster_";
 
-    /// <summary>See <see cref="Engine.Rules.SlotHorizon"/>. No node has this slot, because a node's name begins with a letter or digit.</summary>
+    /// <summary>
+    /// See <see cref="Engine.Rules.SlotHorizon"/>. No node has this slot, because a node's name begins with a letter or digit.
+    /// </summary>
     public const string Anchor = Prefix + "_anchor";
 
     // NAMEDATALEN less the final zero; a longer name would be cut off by the server and then be found nowhere.
@@ -29,7 +31,9 @@ internal static class SlotName
         var name = Prefix + string.Concat(node.Select(c => char.IsAsciiLetterOrDigit(c) ? char.ToLowerInvariant(c) : '_'));
         return name.Length <= MaxLength
             ? name
-            : throw new PgClusterException(Reason.InvalidArgument, $"The node's name '{node}' is too long for a replication slot: '{name}' has more than {MaxLength} characters.")
+            : throw new PgClusterException(
+                Reason.InvalidArgument,
+                $"The node's name '{node}' is too long for a replication slot: '{name}' has more than {MaxLength} characters.")
             {
                 Target = node,
             };
@@ -46,7 +50,9 @@ internal static class SlotName
             var slot = Of(node);
             if (!owners.TryAdd(slot, node))
             {
-                throw new PgClusterException(Reason.InvalidArgument, $"The nodes '{owners[slot]}' and '{node}' would share the replication slot '{slot}': rename one of them.")
+                throw new PgClusterException(
+                    Reason.InvalidArgument,
+                    $"The nodes '{owners[slot]}' and '{node}' would share the replication slot '{slot}': rename one of them.")
                 {
                     Target = node,
                 };

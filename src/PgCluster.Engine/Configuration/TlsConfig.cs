@@ -14,7 +14,10 @@ internal sealed record TlsConfig
     /// <summary>PEM file with the key of <see cref="CertFile"/>.</summary>
     public string KeyFile { get; init; } = "";
 
-    /// <summary>Who besides the cluster's hosts may change it: names in certificates. While it is empty every certificate of the CA may do everything.</summary>
+    /// <summary>
+    /// Who besides the cluster's hosts may change it: names in certificates. While it is empty every certificate of the CA may do
+    /// everything.
+    /// </summary>
     public ConfigList<string> Operators { get; init; } = [];
 
     /// <summary>Those of <see cref="Operators"/> who may force a failover that can lose acknowledged commits.</summary>

@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Events;
 
 /// <summary>
-/// Turns what changes in the store into what happened to the cluster. It remembers what it was told and nothing else: the same events at the same moments give the same
-/// records. One caller at a time.
+/// Turns what changes in the store into what happened to the cluster. It remembers what it was told and nothing else: the same events at
+/// the same moments give the same records. One caller at a time.
 /// </summary>
 /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
 internal sealed class ClusterEventTranslator(ClusterConfig config)
@@ -94,7 +94,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             default:
                 _out.Add(Event(ClusterEventKind.Gap) with
                 {
-                    Evidence = string.Create(CultureInfo.InvariantCulture, $"events up to revision {change.Revision} were missed; what differs now follows"),
+                    Evidence = string.Create(
+                        CultureInfo.InvariantCulture, $"events up to revision {change.Revision} were missed; what differs now follows"),
                 });
                 break;
         }
@@ -102,12 +103,15 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         return Flush();
     }
 
-    /// <summary>After a gap, or whenever everything was read again: what differs from what is known, as if each difference had just happened.</summary>
+    /// <summary>
+    /// After a gap, or whenever everything was read again: what differs from what is known, as if each difference had just happened.
+    /// </summary>
     public IReadOnlyList<ClusterEvent> Resume(StoreRange everything, DateTimeOffset now)
     {
         _now = now;
         _listed = Math.Max(_listed, everything.Revision);
-        foreach (var gone in _known.Keys.Except(everything.Entries.Select(e => e.Key), StringComparer.Ordinal).Order(StringComparer.Ordinal).ToArray())
+        foreach (var gone in _known.Keys.Except(everything.Entries.Select(e => e.Key), StringComparer.Ordinal).Order(StringComparer.Ordinal)
+            .ToArray())
         {
             Delete(gone, everything.Revision);
         }
@@ -140,7 +144,12 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             _health[verdict.Node] = verdict.State;
             if (before is { } was && was != verdict.State)
             {
-                _out.Add(Event(ClusterEventKind.HealthChanged) with { Node = verdict.Node, Health = verdict.State, Evidence = $"was {was}; {verdict}" });
+                _out.Add(Event(ClusterEventKind.HealthChanged) with
+                {
+                    Node = verdict.Node,
+                    Health = verdict.State,
+                    Evidence = $"was {was}; {verdict}"
+                });
             }
         }
 
@@ -198,7 +207,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         else if (key == _primaryKey && _primary is { } address)
         {
             _primary = null;
-            _out.Add(Event(ClusterEventKind.PrimaryRemoved) with { Node = NodeAt(address), Evidence = $"{Named(address)} is not published any more" });
+            _out.Add(Event(
+                ClusterEventKind.PrimaryRemoved) with { Node = NodeAt(address), Evidence = $"{Named(address)} is not published any more" });
         }
         else if (key == StoreKeys.Leader && _leader is { } leader)
         {
@@ -213,7 +223,9 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             {
                 Why = suspension.Why,
                 DurationSeconds = (_now - suspension.Since).TotalSeconds,
-                Evidence = ownTime ? $"its time is over; {suspension.Owner} had asked for it" : $"ended early; {suspension.Owner} had asked for it until {suspension.Until.ToUniversalTime():u}",
+                Evidence = ownTime
+                    ? $"its time is over; {suspension.Owner} had asked for it"
+                    : $"ended early; {suspension.Owner} had asked for it until {suspension.Until.ToUniversalTime():u}",
             });
         }
     }
@@ -231,7 +243,12 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         {
             if (record.YieldsTo is { } operation && before.YieldsTo != operation)
             {
-                _out.Add(Event(ClusterEventKind.LeaderYields) with { Node = record.Node, Operation = operation, Evidence = $"{record.Node} has stopped its server; the target of the operation may take over" });
+                _out.Add(Event(ClusterEventKind.LeaderYields) with
+                {
+                    Node = record.Node,
+                    Operation = operation,
+                    Evidence = $"{record.Node} has stopped its server; the target of the operation may take over"
+                });
             }
 
             return;
@@ -243,13 +260,18 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             Node = record.Node,
             DurationSeconds = before is null ? Since(_leaderlessSince) : null,
             Evidence = before is null ? Leads(record)
-                : $"{Leads(record)}, after {before.Node}{(led is { } seconds ? string.Create(CultureInfo.InvariantCulture, $", which led for {seconds:0.000} s") : "")}",
+                : $"{Leads(record)}, "
+                    + $"after "
+                    + $"{before.Node}"
+                    + $"{(led is { } seconds ? string.Create(CultureInfo.InvariantCulture, $", which led for {seconds:0.000} s") : "")}",
         });
         _leaderSince = _now;
         _leaderlessSince = null;
     }
 
-    /// <summary>An election's winner may replace the key before etcd deletes it. Not after a gap: the leader may have yielded in it.</summary>
+    /// <summary>
+    /// An election's winner may replace the key before etcd deletes it. Not after a gap: the leader may have yielded in it.
+    /// </summary>
     private void LoseSilentLeader(StoreEntry entry)
     {
         if (entry.Key == StoreKeys.Leader && _leader is { YieldsTo: null } silent
@@ -276,7 +298,9 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             Node = gone.Leader.Node,
             Why = why ?? "",
             DurationSeconds = Since(_leaderSince),
-            Evidence = why is null ? $"the lease of {gone.Leader.Node} ended without a word" : $"{gone.Leader.Node} gave its leadership back",
+            Evidence = why is null
+                ? $"the lease of {gone.Leader.Node} ended without a word"
+                : $"{gone.Leader.Node} gave its leadership back",
             Revision = gone.Revision,
             ObservedAt = _now,
         });
@@ -298,7 +322,9 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 Condition = isUnplanned ? ClusterCondition.UnplannedFailover : null,
                 OldPrimary = isUnplanned ? NodeAt(before!) : null,
                 Node = NodeAt(address),
-                Evidence = before is null ? $"the primary is {Named(address)}" : $"the primary is {Named(address)}, before it was {Named(before)}",
+                Evidence = before is null
+                    ? $"the primary is {Named(address)}"
+                    : $"the primary is {Named(address)}, before it was {Named(before)}",
             });
         }
     }
@@ -318,7 +344,9 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             {
                 Node = decision.Target,
                 Operation = decision.Id,
-                Evidence = decision.From is null ? $"{decision.Target} is to become the primary" : $"the primary is to move from {decision.From} to {decision.Target}",
+                Evidence = decision.From is null
+                    ? $"{decision.Target} is to become the primary"
+                    : $"the primary is to move from {decision.From} to {decision.Target}",
             });
         }
 
@@ -328,7 +356,9 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             {
                 Node = decision.State == DecisionState.Promoted ? decision.Target : decision.From,
                 Operation = decision.Id,
-                Evidence = decision.State == DecisionState.Promoted ? $"decided for {decision.Target}" : $"called off: {decision.From ?? "nobody"} stays the primary",
+                Evidence = decision.State == DecisionState.Promoted
+                    ? $"decided for {decision.Target}"
+                    : $"called off: {decision.From ?? "nobody"} stays the primary",
             });
         }
     }
@@ -363,14 +393,17 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         });
     }
 
-    private ClusterEvent Event(ClusterEventKind kind) => new() { Cluster = config.Name, Kind = kind, Revision = _revision, ObservedAt = _now };
+    private ClusterEvent Event(ClusterEventKind kind) =>
+        new() { Cluster = config.Name, Kind = kind, Revision = _revision, ObservedAt = _now };
 
     private double? Since(DateTimeOffset? moment) => moment is { } then ? (_now - then).TotalSeconds : null;
 
     private void Overlay() => Nodes = MemberOverlay.Apply(config, Members.From([.. _members.Values])).Nodes;
 
     private string? NodeAt(string address) =>
-        PrimaryAddress.TryParse(address, out var parsed) ? Nodes.FirstOrDefault(n => n.Host == parsed.Host && n.Port == parsed.Port)?.Name : null;
+        PrimaryAddress.TryParse(address, out var parsed)
+            ? Nodes.FirstOrDefault(n => n.Host == parsed.Host && n.Port == parsed.Port)?.Name
+            : null;
 
     private string Named(string address) => NodeAt(address) is { } node ? $"{node} ({address})" : address;
 

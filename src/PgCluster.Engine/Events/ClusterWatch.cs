@@ -6,7 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Events;
 
 /// <summary>
-/// Everything that happens to a cluster, from one watch on all its keys. Survives the store's restarts; meanwhile what the observers agree on ages until it is Unknown.
+/// Everything that happens to a cluster, from one watch on all its keys. Survives the store's restarts; meanwhile what the observers agree
+/// on ages until it is Unknown.
 /// </summary>
 /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
 internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, TimeProvider time)
@@ -15,7 +16,10 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     private readonly VoteLedger _votes = new(time);
     private readonly long _began = time.GetTimestamp();
 
-    /// <summary>True to go through what happened during a silence, and not straight to how things stand: each event has the same revision for everybody then, up to a gap.</summary>
+    /// <summary>
+    /// True to go through what happened during a silence, and not straight to how things stand: each event has the same revision for
+    /// everybody then, up to a gap.
+    /// </summary>
     public bool SkipsNothing { get; init; }
 
     /// <summary>Adds an event for each crash of a server; null for none.</summary>
@@ -67,7 +71,8 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
                         happened = [.. happened, crash];
                     }
 
-                    if (change is StoreEvent.Put { Entry.Key: var key } && IsHealth(key) || change is StoreEvent.Delete { Key: var gone } && IsHealth(gone))
+                    if (change is StoreEvent.Put { Entry.Key: var key } && IsHealth(key)
+                        || change is StoreEvent.Delete { Key: var gone } && IsHealth(gone))
                     {
                         _votes.Apply(change);
                     }
@@ -97,7 +102,8 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
 
                 if (!stale && IsHeard)
                 {
-                    foreach (var one in _translator.Look(HealthConsensus.Judge(_votes.Views(), _translator.Nodes.Select(n => n.Name), config.Health), time.GetUtcNow()))
+                    foreach (var one in _translator.Look(
+                        HealthConsensus.Judge(_votes.Views(), _translator.Nodes.Select(n => n.Name), config.Health), time.GetUtcNow()))
                     {
                         yield return one;
                     }
@@ -112,12 +118,16 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
         }
     }
 
-    /// <summary>A report that was found may be as old as its lease: nothing is concluded before every observer has written again, or had the time to.</summary>
+    /// <summary>
+    /// A report that was found may be as old as its lease: nothing is concluded before every observer has written again, or had the time
+    /// to.
+    /// </summary>
     private bool IsHeard => _votes.AllWritten || time.GetElapsedTime(_began) > 2 * (config.Health.Interval + config.Health.ProbeTimeout);
 
     private static bool IsHealth(string key) => key.StartsWith(StoreKeys.Health, StringComparison.Ordinal);
 
-    private static StoreRange Health(StoreRange everything) => everything with { Entries = [.. everything.Entries.Where(e => IsHealth(e.Key))] };
+    private static StoreRange Health(StoreRange everything) =>
+        everything with { Entries = [.. everything.Entries.Where(e => IsHealth(e.Key))] };
 
     private async Task<StoreRange?> TryListAsync(CancellationToken cancellationToken)
     {

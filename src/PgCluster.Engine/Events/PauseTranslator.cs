@@ -2,7 +2,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Events;
 
-/// <summary>Tells from what keepers register that a pooler was paused or resumed. A pause that came and went between two looks is told too.</summary>
+/// <summary>
+/// Tells from what keepers register that a pooler was paused or resumed. A pause that came and went between two looks is told too.
+/// </summary>
 internal sealed class PauseTranslator
 {
     private readonly Dictionary<string, PoolerPause> _known = new(StringComparer.Ordinal);
@@ -26,7 +28,12 @@ internal sealed class PauseTranslator
             // A keeper that begins anew resumes what the one before left, and knows nothing of it.
             if (_known.Remove(pooler.Name) && before!.Until is null)
             {
-                yield return make(ClusterEventKind.PoolerResumed) with { Pooler = pooler.Name, Node = pooler.Node, Evidence = $"clients of {pooler.Name} are served again: its keeper began anew" };
+                yield return make(ClusterEventKind.PoolerResumed) with
+                {
+                    Pooler = pooler.Name,
+                    Node = pooler.Node,
+                    Evidence = $"clients of {pooler.Name} are served again: its keeper began anew"
+                };
             }
 
             yield break;
@@ -35,7 +42,13 @@ internal sealed class PauseTranslator
         _known[pooler.Name] = last;
         if (before?.Id != last.Id || before.Since != last.Since)
         {
-            yield return make(ClusterEventKind.PoolerPaused) with { Pooler = pooler.Name, Node = pooler.Node, Actor = last.Holder.Length > 0 ? last.Holder : null, Evidence = $"clients of {pooler.Name} wait" };
+            yield return make(ClusterEventKind.PoolerPaused) with
+            {
+                Pooler = pooler.Name,
+                Node = pooler.Node,
+                Actor = last.Holder.Length > 0 ? last.Holder : null,
+                Evidence = $"clients of {pooler.Name} wait"
+            };
             before = null;
         }
 

@@ -1,8 +1,8 @@
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Counts errors for each node and kind within a sliding window. A node with as many as the threshold is avoided until they have left the window. Keeps at most
-/// that many moments a node and kind. Safe for any number of threads.
+/// Counts errors for each node and kind within a sliding window. A node with as many as the threshold is avoided until they have left the
+/// window. Keeps at most that many moments a node and kind. Safe for any number of threads.
 /// </summary>
 internal sealed class CircuitBreaker
 {

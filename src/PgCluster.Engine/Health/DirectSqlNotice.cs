@@ -30,15 +30,18 @@ internal sealed class DirectSqlNotice(int nodes)
         if (look.Answer == ServerAnswer.Refused && looks >= Patience && !_answered.Contains(look.Node) && !_saidRefused)
         {
             _saidRefused = true;
-            return $"the server of {look.Node} does not let this caller in, so it cannot be seen from here whether it accepts writes beside the primary; the published primary is watched as ever: {look.Detail}";
+            return $"the server of {look.Node} does not let this caller in, so it cannot be seen from here whether it accepts writes "
+                + $"beside the primary; the published primary is watched as ever: {look.Detail}";
         }
 
-        if (_answered.Count > 0 || _saidSilent || _inRow.Count < nodes || _inRow.Values.Any(n => n.Answer != ServerAnswer.Silent || n.Looks < Patience))
+        if (_answered.Count > 0 || _saidSilent || _inRow.Count < nodes
+            || _inRow.Values.Any(n => n.Answer != ServerAnswer.Silent || n.Looks < Patience))
         {
             return null;
         }
 
         _saidSilent = true;
-        return $"no server answers SQL from here, so two nodes that accept writes would go unseen; the published primary is watched as ever: {look.Node}: {look.Detail}";
+        return $"no server answers SQL from here, so two nodes that accept writes would go unseen; the published primary is watched as "
+            + $"ever: {look.Node}: {look.Detail}";
     }
 }

@@ -4,8 +4,9 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Turns what the observers wrote into a verdict on each node. An observer has a vote when it has reported within health.observer_timeout; a healthy vote is a success within
-/// health.failover_timeout; a node is healthy with as many of these as the rule asks of all voters, also of those that do not know the node.
+/// Turns what the observers wrote into a verdict on each node. An observer has a vote when it has reported within health.observer_timeout;
+/// a healthy vote is a success within health.failover_timeout; a node is healthy with as many of these as the rule asks of all voters, also
+/// of those that do not know the node.
 /// </summary>
 internal static class HealthConsensus
 {
@@ -24,7 +25,8 @@ internal static class HealthConsensus
         var voters = observers.Where(o => o.AttemptAge < config.ObserverTimeout).OrderBy(o => o.Observer, StringComparer.Ordinal).ToArray();
         var present = voters.Where(o => o.AttemptAge < config.FailoverTimeout).Select(o => o.Observer).ToArray();
         var needed = Needed(config.Quorum, voters.Length);
-        var all = nodes.Concat(voters.SelectMany(o => o.Report.Votes).Select(v => v.Node)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal);
+        var all = nodes.Concat(voters.SelectMany(o => o.Report.Votes).Select(v => v.Node)).Distinct(StringComparer.Ordinal)
+            .Order(StringComparer.Ordinal);
         return new ConsensusView([.. voters.Select(o => o.Observer)], present, needed, [.. all.Select(Judge)]);
 
         HealthVerdict Judge(string node)
@@ -58,7 +60,9 @@ internal static class HealthConsensus
             AgentAnswers = vote.Agent,
             PostgresAnswers = vote.Postgres,
             LatencyMs = vote.LatencyMs,
-            Evidence = fresh ? vote.Detail : string.Create(CultureInfo.InvariantCulture, $"has not looked for {attempt.TotalSeconds:0.0} s"),
+            Evidence = fresh
+                ? vote.Detail
+                : string.Create(CultureInfo.InvariantCulture, $"has not looked for {attempt.TotalSeconds:0.0} s"),
         };
     }
 }
@@ -68,7 +72,8 @@ internal static class HealthConsensus
 /// <param name="Present">Those of them that have looked within health.failover_timeout.</param>
 /// <param name="Needed">How many healthy votes make a node healthy.</param>
 /// <param name="Verdicts">One for each node asked for or voted on, by name.</param>
-internal sealed record ConsensusView(IReadOnlyList<string> Voters, IReadOnlyList<string> Present, int Needed, IReadOnlyList<HealthVerdict> Verdicts)
+internal sealed record ConsensusView(
+    IReadOnlyList<string> Voters, IReadOnlyList<string> Present, int Needed, IReadOnlyList<HealthVerdict> Verdicts)
 {
     /// <summary>True when enough voters speak at present to say anything.</summary>
     public bool HasQuorum => Voters.Count > 0 && Present.Count >= Needed;
@@ -80,7 +85,8 @@ internal sealed record ConsensusView(IReadOnlyList<string> Voters, IReadOnlyList
 
 /// <summary>What the observers agree on about one node.</summary>
 /// <param name="State">
-/// Healthy with enough healthy votes; Unhealthy when enough voters speak and yet it has not; Unknown when too few speak, so that nobody may act on it.
+/// Healthy with enough healthy votes; Unhealthy when enough voters speak and yet it has not; Unknown when too few speak, so that nobody may
+/// act on it.
 /// </param>
 /// <param name="HealthyVotes">Voters that saw it well within health.failover_timeout.</param>
 /// <param name="Needed">How many of these make it healthy.</param>
@@ -92,5 +98,6 @@ internal sealed record HealthVerdict(string Node, HealthState State, int Healthy
 
     /// <summary>The verdict in words, as histories have it.</summary>
     public override string ToString() =>
-        $"{Node} is {State}: {HealthyVotes} of {Votes.Count} voters saw it well, {Needed} are needed ({string.Join("; ", Votes.Select(v => $"{v.Observer}: {(v.Healthy ? "well" : v.Evidence)}"))})";
+        $"{Node} is {State}: {HealthyVotes} of {Votes.Count} voters saw it well, "
+            + $"{Needed} are needed ({string.Join("; ", Votes.Select(v => $"{v.Observer}: {(v.Healthy ? "well" : v.Evidence)}"))})";
 }

@@ -7,8 +7,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// One observer: looks at all nodes at once, keeps its own view of each, and writes what it saw as one key under its lease; again on the last beat
-/// within health.interval. Looks are most of what an idle agent costs, so every other one is left out while all is well. A store that fails is logged and outlived; the own view goes on without it.
+/// One observer: looks at all nodes at once, keeps its own view of each, and writes what it saw as one key under its lease; again on the
+/// last beat within health.interval. Looks are most of what an idle agent costs, so every other one is left out while all is well. A store
+/// that fails is logged and outlived; the own view goes on without it.
 /// </summary>
 /// <param name="observer">Its name: no two observers may have the same; an agent's is that of its node.</param>
 /// <param name="store">Where it writes.</param>
@@ -18,7 +19,8 @@ internal sealed class HealthMonitor(
     string observer, ClusterConfig config, IClusterStore store, IClusterPeers peers, TimeProvider time, ILogger<HealthMonitor> logger)
 {
     private readonly NodeProber _prober = new(peers, config, config.Health.ProbeTimeout, time);
-    private readonly Dictionary<string, NodeHealthTracker> _nodes = config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
+    private readonly Dictionary<string, NodeHealthTracker> _nodes = config.Nodes.ToDictionary(
+        n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
     private readonly KeptLease _lease = new(store, config.Health.ObserverTimeout);
     private long _writtenAt;
     private volatile bool _written;
@@ -37,7 +39,11 @@ internal sealed class HealthMonitor(
 
     /// <summary>The servers as their agents described them at the last look, within health.failover_timeout.</summary>
     public IReadOnlyList<PostgresStatus> Servers =>
-        [.. _nodes.Values.Select(n => n.Last).Where(p => p is not null && time.GetElapsedTime(p.StartedAt) < config.Health.FailoverTimeout).Select(p => p!.Report?.Postgres).OfType<PostgresStatus>()];
+        [
+            .. _nodes.Values.Select(n => n.Last)
+                .Where(p => p is not null && time.GetElapsedTime(p.StartedAt) < config.Health.FailoverTimeout)
+                .Select(p => p!.Report?.Postgres).OfType<PostgresStatus>()
+        ];
 
     /// <summary>True while every agent answers.</summary>
     public bool HearsAll => Servers.Count == _nodes.Count;
@@ -113,7 +119,8 @@ internal sealed class HealthMonitor(
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             HealthLog.WriteFailed(
-                logger, observer, string.Create(CultureInfo.InvariantCulture, $"no answer within {config.Etcd.Timeout.TotalSeconds:0.###} s (etcd.timeout)"));
+                logger, observer,
+                string.Create(CultureInfo.InvariantCulture, $"no answer within {config.Etcd.Timeout.TotalSeconds:0.###} s (etcd.timeout)"));
         }
     }
 

@@ -4,8 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// What the observers agree on, for who asks once. A report that is found may be as old as its lease, so this stays until every observer has written again, or for
-/// two rounds when one does not.
+/// What the observers agree on, for who asks once. A report that is found may be as old as its lease, so this stays until every observer
+/// has written again, or for two rounds when one does not.
 /// </summary>
 /// <param name="store">Where the observers write.</param>
 internal sealed class HealthReader(IClusterStore store, ClusterConfig config, TimeProvider time)

@@ -11,7 +11,8 @@ internal static class HealthRows
     /// <param name="consensus">What the observers agree on; null when the store does not answer.</param>
     /// <param name="suspended">The nodes out of service.</param>
     public static IReadOnlyList<NodeHealth> Nodes(
-        ClusterConfig config, IReadOnlyList<NodeProbe> probes, ConsensusView? consensus, IReadOnlyDictionary<string, NodeSuspension> suspended) =>
+        ClusterConfig config, IReadOnlyList<NodeProbe> probes, ConsensusView? consensus,
+        IReadOnlyDictionary<string, NodeSuspension> suspended) =>
         [.. config.Nodes.Select(node =>
         {
             var probe = probes.FirstOrDefault(p => p.Node == node.Name);
@@ -38,7 +39,8 @@ internal static class HealthRows
     public static QuorumStatus Quorum(ClusterConfig config, IReadOnlyList<ObserverView> observers)
     {
         var view = HealthConsensus.Judge(observers, config.Nodes.Select(n => n.Name), config.Health);
-        var names = observers.Select(o => o.Observer).Union(config.Nodes.Select(n => n.Name), StringComparer.Ordinal).Order(StringComparer.Ordinal).ToArray();
+        var names = observers.Select(o => o.Observer).Union(config.Nodes.Select(n => n.Name), StringComparer.Ordinal)
+            .Order(StringComparer.Ordinal).ToArray();
         return new QuorumStatus
         {
             Cluster = config.Name,

@@ -5,8 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Follows what all observers write, and says what they agree on at any moment without asking anybody. Gaps and errors of the store are outlived; what is known
-/// ages meanwhile until the verdicts are Unknown.
+/// Follows what all observers write, and says what they agree on at any moment without asking anybody. Gaps and errors of the store are
+/// outlived; what is known ages meanwhile until the verdicts are Unknown.
 /// </summary>
 /// <param name="store">Where the observers write.</param>
 /// <param name="logger">Where errors of the store go.</param>
@@ -34,7 +34,8 @@ internal sealed class HealthWatch(ClusterConfig config, IClusterStore store, Tim
 
         async Task ApplyAsync(StoreEvent change)
         {
-            // After a silence this may be the first of many that waited, this process having been frozen or cut off: old words that would look fresh.
+            // After a silence this may be the first of many that waited, this process having been frozen or cut off: old words that would
+            // look fresh.
             var late = time.GetElapsedTime(heard) >= config.Health.FailoverTimeout / 2;
             heard = time.GetTimestamp();
             if (change is StoreEvent.Current || late || !_ledger.Apply(change))

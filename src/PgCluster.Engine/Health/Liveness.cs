@@ -1,11 +1,13 @@
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Whether a node counts as online, with hysteresis: the observers' verdict has to hold without a break before it changes anything, so that a slow node does not take roles along with
-/// every stumble. No verdict changes nothing, and breaks what had held.
+/// Whether a node counts as online, with hysteresis: the observers' verdict has to hold without a break before it changes anything, so that
+/// a slow node does not take roles along with every stumble. No verdict changes nothing, and breaks what had held.
 /// </summary>
 /// <param name="IsOnline">What the node counts as.</param>
-/// <param name="ContrarySince">Since when the verdict has been the other one without a break, by the caller's monotonic clock; null while it is not.</param>
+/// <param name="ContrarySince">
+/// Since when the verdict has been the other one without a break, by the caller's monotonic clock; null while it is not.
+/// </param>
 internal sealed record Liveness(bool IsOnline, TimeSpan? ContrarySince = null)
 {
     /// <summary>Takes in a verdict.</summary>

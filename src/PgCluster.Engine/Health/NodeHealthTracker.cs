@@ -3,8 +3,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// One observer's own view of one node. <see cref="Threshold"/> looks in a row have to find it well before it counts as healthy; a single one that does not
-/// ends that, so that nothing is routed to a node that comes and goes. Safe for any number of threads.
+/// One observer's own view of one node. <see cref="Threshold"/> looks in a row have to find it well before it counts as healthy; a single
+/// one that does not ends that, so that nothing is routed to a node that comes and goes. Safe for any number of threads.
 /// </summary>
 /// <param name="time">The clock whose timestamps the looks carry.</param>
 internal sealed class NodeHealthTracker(string node, TimeProvider time)

@@ -3,9 +3,10 @@ using System.Globalization;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Which node serves a read: one at random of the standbys that are healthy, not avoided and within every limit asked for; while there is a primary they also have to stream, or
-/// to have the position asked for. The primary serves it when asked for, or when no healthy standby has anything to say about its lag; never because standbys are too far
-/// behind: that would move the load of all reads to the one node that must not be overloaded.
+/// Which node serves a read: one at random of the standbys that are healthy, not avoided and within every limit asked for; while there is a
+/// primary they also have to stream, or to have the position asked for. The primary serves it when asked for, or when no healthy standby
+/// has anything to say about its lag; never because standbys are too far behind: that would move the load of all reads to the one node that
+/// must not be overloaded.
 /// </summary>
 internal static class ReadRouter
 {
@@ -19,7 +20,8 @@ internal static class ReadRouter
         var primaries = nodes.Where(n => n.Node.Role == NodeRole.Primary).ToArray();
         var primary = primaries is [var only] ? only : null;
         var hasPrimary = primaries.Any(p => p.Node.State == NodeState.Running);
-        var newest = nodes.Where(n => n.Node.State is NodeState.Running or NodeState.NotStreaming).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
+        var newest = nodes.Where(n => n.Node.State is NodeState.Running or NodeState.NotStreaming).Select(n => n.Node.Timeline)
+            .DefaultIfEmpty().Max();
         if (request.ForcePrimary)
         {
             // Writes go there all the same: that it is out of service is no reason against one who asks for it.
@@ -28,15 +30,19 @@ internal static class ReadRouter
                 : throw Nobody(Considered([]), primary is null ? $"{Number(primaries.Length)} primary" : null);
         }
 
-        var standbys = nodes.Where(n => n.Node.Role == NodeRole.Standby).Select(n => (Candidate: n, Against: AgainstStandby(n, request, Against(n)))).ToArray();
+        var standbys = nodes.Where(n => n.Node.Role == NodeRole.Standby)
+            .Select(n => (Candidate: n, Against: AgainstStandby(n, request, Against(n)))).ToArray();
         var suitable = standbys.Where(s => s.Against.Count == 0).Select(s => s.Candidate).ToArray();
         if (suitable.Length > 0)
         {
             var taken = suitable[pick(suitable.Length)];
-            return Chosen(taken, string.Create(CultureInfo.InvariantCulture, $"one of {suitable.Length} at random; {Describe(taken.Node)}"), Considered(standbys));
+            return Chosen(
+                taken, string.Create(CultureInfo.InvariantCulture, $"one of {suitable.Length} at random; {Describe(taken.Node)}"),
+                Considered(standbys));
         }
 
-        if (primary is not null && Against(primary).Count == 0 && !standbys.Any(s => Against(s.Candidate).Count == 0 && HasLagData(s.Candidate.Node, request)))
+        if (primary is not null && Against(primary).Count == 0
+            && !standbys.Any(s => Against(s.Candidate).Count == 0 && HasLagData(s.Candidate.Node, request)))
         {
             return Chosen(primary, "the primary, because no healthy standby has lag data", Considered(standbys));
         }
@@ -70,7 +76,8 @@ internal static class ReadRouter
         List<string> Against(ReadCandidate node) => AgainstAnyRead(node, MayDoWithoutStream(node.Node));
 
         // On an older timeline the same position is another history.
-        bool MayDoWithoutStream(ClusterNode node) => node.Timeline == newest && (!hasPrimary || (request.PastLsn is { } wanted && HasReplayed(node, wanted)));
+        bool MayDoWithoutStream(ClusterNode node) =>
+            node.Timeline == newest && (!hasPrimary || (request.PastLsn is { } wanted && HasReplayed(node, wanted)));
 
         SyncedNode Chosen(ReadCandidate node, string why, IReadOnlyList<ReadVerdict> considered) => new()
         {
@@ -88,7 +95,9 @@ internal static class ReadRouter
 
         PgClusterException Nobody(IReadOnlyList<ReadVerdict> considered, string? more) => new(
             Reason.NoSuitableNode,
-            $"no suitable node of cluster '{cluster}' to serve the read: {string.Join("; ", considered.Where(c => !c.Suitable).Select(c => $"{c.Node} {string.Join(" and ", c.Reasons)}"))}{(more is null ? "" : $"; there is {more}")}");
+            $"no suitable node of cluster '{cluster}' to serve the read: "
+                + $"{string.Join("; ", considered.Where(c => !c.Suitable).Select(c => $"{c.Node} {string.Join(" and ", c.Reasons)}"))}"
+                + $"{(more is null ? "" : $"; there is {more}")}");
     }
 
     private static string Number(int count) => count == 0 ? "no" : "more than one";
@@ -151,7 +160,9 @@ internal static class ReadRouter
 
     private static string Describe(ClusterNode node) => node.Role == NodeRole.Primary ? "is the primary" : string.Create(
         CultureInfo.InvariantCulture,
-        $"{node.LagBytes?.ToString(CultureInfo.InvariantCulture) ?? "unknown"} bytes and {node.LagSeconds?.ToString("0.###", CultureInfo.InvariantCulture) ?? "unknown"} s behind, replayed {node.ReplayLsn ?? "unknown"}");
+        $"{node.LagBytes?.ToString(CultureInfo.InvariantCulture) ?? "unknown"} bytes and "
+            + $"{node.LagSeconds?.ToString("0.###", CultureInfo.InvariantCulture) ?? "unknown"} s behind, "
+            + $"replayed {node.ReplayLsn ?? "unknown"}");
 }
 
 /// <summary>One node as a read may be routed to it.</summary>

@@ -3,7 +3,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// The observers' reports as one reader has them, each with the moment at which this reader first had that revision of it. Safe for any number of threads.
+/// The observers' reports as one reader has them, each with the moment at which this reader first had that revision of it. Safe for any
+/// number of threads.
 /// </summary>
 internal sealed class VoteLedger(TimeProvider time)
 {
@@ -66,8 +67,8 @@ internal sealed class VoteLedger(TimeProvider time)
     }
 
     /// <summary>
-    /// Every report with its age, for a reader that does not stay to see whether it is written again: one that was found and not written since may be as old as its
-    /// writer's wall clock says.
+    /// Every report with its age, for a reader that does not stay to see whether it is written again: one that was found and not written
+    /// since may be as old as its writer's wall clock says.
     /// </summary>
     public IReadOnlyList<ObserverView> ViewsInDoubt()
     {

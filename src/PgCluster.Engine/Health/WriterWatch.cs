@@ -5,8 +5,8 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Looks at every server by itself each <see cref="Interval"/>, and tells when two of them accept writes. Each has a loop of its own: one that is silent keeps nobody
-/// waiting. What it has seen stays known from one run to the next, so that it can go on with other nodes.
+/// Looks at every server by itself each <see cref="Interval"/>, and tells when two of them accept writes. Each has a loop of its own: one
+/// that is silent keeps nobody waiting. What it has seen stays known from one run to the next, so that it can go on with other nodes.
 /// </summary>
 /// <param name="probe">The way to the servers.</param>
 internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
@@ -23,7 +23,8 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
     /// <param name="config">The cluster as it is now.</param>
     /// <param name="changed">Told about a split brain and its end; one at a time, in order.</param>
     /// <param name="warn">Told, once, that servers cannot be asked from here.</param>
-    public async Task RunAsync(ClusterConfig config, Func<SplitBrainChange, Task> changed, Action<string> warn, CancellationToken cancellationToken)
+    public async Task RunAsync(
+        ClusterConfig config, Func<SplitBrainChange, Task> changed, Action<string> warn, CancellationToken cancellationToken)
     {
         _notice ??= new DirectSqlNotice(config.Nodes.Count);
         using var gate = new SemaphoreSlim(1, 1);

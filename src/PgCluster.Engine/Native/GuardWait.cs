@@ -4,7 +4,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Native;
 
-/// <summary>Waits until a suspended cluster's leader has taken its guard off: until then, whoever ends its agent ends PostgreSQL too.</summary>
+/// <summary>
+/// Waits until a suspended cluster's leader has taken its guard off: until then, whoever ends its agent ends PostgreSQL too.
+/// </summary>
 internal static class GuardWait
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
@@ -14,7 +16,8 @@ internal static class GuardWait
 
     /// <summary>Returns when no guard would end the leader's server, or when nobody leads.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StepTimeout"/>: the leader has not said so in time; the suspension stands. <see cref="Reason.PlanStale"/>: the suspension has been ended meanwhile.
+    /// <see cref="Reason.StepTimeout"/>: the leader has not said so in time; the suspension stands. <see cref="Reason.PlanStale"/>: the
+    /// suspension has been ended meanwhile.
     /// </exception>
     public static async Task UntilOffAsync(
         IClusterStore store, ClusterConfig config, ClusterSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
@@ -43,7 +46,8 @@ internal static class GuardWait
 
                 throw new PgClusterException(
                     Reason.PlanStale,
-                    $"the suspension of {suspension.Cluster} was ended at once: by a person, or by an agent whose clock is ahead of this machine's. Test-PgCluster compares the clocks") { Target = suspension.Cluster };
+                    $"the suspension of {suspension.Cluster} was ended at once: by a person, or by an agent whose clock is ahead of this "
+                        + $"machine's. Test-PgCluster compares the clocks") { Target = suspension.Cluster };
             }
 
             if (time.GetElapsedTime(began) > budget)
@@ -52,7 +56,9 @@ internal static class GuardWait
                     Reason.StepTimeout,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{suspension.Cluster} is suspended, but {leader.Node}, which leads, has not taken its guard off in {budget.TotalSeconds:0.###} s: do not stop its agent yet, that would end its PostgreSQL")) { Target = leader.Node };
+                        $"{suspension.Cluster} is suspended, but {leader.Node}, which leads, has not taken its guard off in "
+                            + $"{budget.TotalSeconds:0.###} s: do not stop its agent yet, "
+                            + $"that would end its PostgreSQL")) { Target = leader.Node };
             }
 
             await Task.Delay(BetweenLooks, time, cancellationToken);

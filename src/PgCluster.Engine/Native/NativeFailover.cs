@@ -20,13 +20,17 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
         // A primary that crashed has to be repaired first: its log may hold what the new primary does not have.
         string[] standbys =
-            [.. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby)).Select(n => n.Name)];
+            [
+                .. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby))
+                    .Select(n => n.Name)
+            ];
 
         LockStep("take the cluster's lock and announce the operation");
         _fences = Plan.Forced && view.Leader is not null;
         if (_fences)
         {
-            Step("fence", $"wait until the agent of {From} has killed PostgreSQL and released the leader lease", [From], Options.MigrateTimeout,
+            Step("fence", $"wait until the agent of {From} has killed PostgreSQL and released the leader lease", [From],
+                Options.MigrateTimeout,
                 Guarded(UntilFencedAsync));
         }
 
@@ -38,7 +42,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         else
         {
             Step("cascade", $"let the other standbys stream from {target} already", cascading, Options.FollowTimeout,
-                Guarded(ct => CascadeAsync(cascading, ct)), undo: ($"let them stream from {From} again", ct => FollowAsync(cascading, From, ct)));
+                Guarded(ct => CascadeAsync(cascading, ct)),
+                undo: ($"let them stream from {From} again", ct => FollowAsync(cascading, From, ct)));
             CheckpointStep(From);
             PauseStep();
             Step(StepNames.Stop, $"stop {From} (fast)", [From], Options.MigrateTimeout,
@@ -62,7 +67,9 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             [new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision)],
             [new StoreOperation.Put(StoreKeys.Operation, decision.ToJson())],
             cancellationToken);
-        return announced.Succeeded ? held : throw new PgClusterException(Reason.LockLost, "the lock was gone before the operation could be announced");
+        return announced.Succeeded
+            ? held
+            : throw new PgClusterException(Reason.LockLost, "the lock was gone before the operation could be announced");
     }
 
     protected override async Task<string> UnlockAsync(CancellationToken cancellationToken)
@@ -85,7 +92,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     }
 
     /// <summary>
-    /// The standbys that may leave the primary before it goes: those whose leaving makes no commit wait, because the target alone satisfies the policy. Nobody waits for one that is out of service.
+    /// The standbys that may leave the primary before it goes: those whose leaving makes no commit wait, because the target alone satisfies
+    /// the policy. Nobody waits for one that is out of service.
     /// </summary>
     private static string[] Cascading(ClusterView view, string target, bool forced)
     {
@@ -97,11 +105,17 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         var policy = SynchronousPolicyRecord.Parse(view.Primary.Name, view.Primary.Node.Timeline, primary.SynchronousStandbyNames);
         var satisfied = policy.Count == 0 || (policy.Count == 1 && (policy.Standbys.Contains(target) || policy.Standbys.Contains("*")));
         return satisfied
-            ? [.. view.Nodes.Where(n => n.Name != target && n.Node is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null }).Select(n => n.Name)]
+            ? [
+                .. view.Nodes.Where(
+                    n => n.Name != target && n.Node is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null })
+                    .Select(n => n.Name)
+            ]
             : [];
     }
 
-    /// <summary>The leader's agent reads the announced operation. It keeps a server that has begun to serve again, and this step then fails.</summary>
+    /// <summary>
+    /// The leader's agent reads the announced operation. It keeps a server that has begun to serve again, and this step then fails.
+    /// </summary>
     private async Task<string> UntilFencedAsync(CancellationToken cancellationToken)
     {
         while (await Store.GetLeaderAsync(cancellationToken) is { } leader)
@@ -120,7 +134,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)
     {
         var target = Peers.Node(Target.Name).GetStatusAsync(cancellationToken);
-        if (!Plan.Forced && await ServerOfAsync(From, cancellationToken) is not { Role: NodeRole.Primary, State: NodeState.Running } and var primary)
+        if (!Plan.Forced
+            && await ServerOfAsync(From, cancellationToken) is not { Role: NodeRole.Primary, State: NodeState.Running } and var primary)
         {
             throw new PgClusterException(Reason.PlanStale, $"{From} is {primary.Role} and {primary.State} now") { Target = From };
         }
@@ -129,12 +144,14 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         var ready = server.State == NodeState.Running || (Plan.Forced && server.State == NodeState.NotStreaming);
         if (server.Role != NodeRole.Standby || !ready)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{Target.Name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = Target.Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"{Target.Name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = Target.Name };
         }
 
         // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
         if (Plan.Forced && !Request.AllowDataLoss
-            && await new DataLossCheck(Store, Peers, Config, Time, Target.Name).FindRiskAsync(server, Plan.From, cancellationToken) is { } risk)
+            && await new DataLossCheck(Store, Peers, Config, Time, Target.Name)
+                .FindRiskAsync(server, Plan.From, cancellationToken) is { } risk)
         {
             throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {risk}") { Target = Target.Name };
         }
@@ -179,7 +196,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             using var budget = new CancellationTokenSource(Options.LockTimeout, Time);
             if (await AbandonAsync(budget.Token))
             {
-                throw new PgClusterException(Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e)
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e)
                 {
                     Target = Target.Name,
                     Remedy = $"Check the agent's log on {Target.Name}, then run the failover again.",
@@ -189,7 +207,9 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
             if (e is OperationCanceledException)
             {
-                throw new PgClusterException(Reason.StepTimeout, $"{Target.Name} is to be the primary, and did not say in time that it is", e) { Target = Target.Name };
+                throw new PgClusterException(
+                    Reason.StepTimeout, $"{Target.Name} is to be the primary, and did not say in time that it is",
+                    e) { Target = Target.Name };
             }
 
             throw;
@@ -239,6 +259,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                 left[name] = $"; {name}, {suspension}, does not answer";
             }
         });
-        return $"{(left.Count == nodes.Length ? "none" : string.Join(", ", nodes.Except(left.Keys)))} stream from {upstreamName}{string.Concat(left.Values)}";
+        return $"{(left.Count == nodes.Length ? "none" : string.Join(", ", nodes.Except(left.Keys)))} stream from "
+            + $"{upstreamName}{string.Concat(left.Values)}";
     }
 }

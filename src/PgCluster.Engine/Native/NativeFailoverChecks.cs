@@ -28,7 +28,15 @@ internal static class NativeFailoverChecks
             .. FailoverChecks.PoolersInUse(view).Select(p => FailoverChecks.Pooler(view, p, from, forced, request)),
             .. FailoverChecks.Proxies(view, forced, request),
         ];
-        return view.Judged(OperationKinds.Failover, checks) with { From = from?.Name, To = target, Forced = forced, Candidates = candidates, Blockers = view.Blockers, Nodes = [.. view.Nodes.Select(n => n.Node)] };
+        return view.Judged(OperationKinds.Failover, checks) with
+        {
+            From = from?.Name,
+            To = target,
+            Forced = forced,
+            Candidates = candidates,
+            Blockers = view.Blockers,
+            Nodes = [.. view.Nodes.Select(n => n.Node)]
+        };
     }
 
     private static IEnumerable<PreflightCheck> PlannedChecks(
@@ -75,7 +83,8 @@ internal static class NativeFailoverChecks
     {
         yield return request.Force
             ? new("ForceGiven", CheckStatus.Passed, "the primary is gone and -Force was given")
-            : new("ForceGiven", CheckStatus.Failed, $"no node runs as a primary{(old is null ? "" : $"; {old.Name} is {old.Node.State}: {old.Node.Evidence}")}",
+            : new("ForceGiven", CheckStatus.Failed,
+                $"no node runs as a primary{(old is null ? "" : $"; {old.Name} is {old.Node.State}: {old.Node.Evidence}")}",
                 "when it cannot be brought back, ask for a forced failover by -Force", Reason.ForceRequired);
 
         // The leader's own agent can stop a server that hangs or is still in recovery. The operation's step "fence" waits for that.
@@ -112,10 +121,12 @@ internal static class NativeFailoverChecks
         }
 
         var paused = view.Nodes.FirstOrDefault(n => n.Postgres is { ReplayPaused: true } && quorum.Judge(n.Name).IsComplete);
-        return new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed, proof?.Risk ?? "no standby can be promoted",
+        return new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed,
+            proof?.Risk ?? "no standby can be promoted",
             paused is not null
                 ? $"{paused.Name} has every commit: run SELECT pg_wal_replay_resume() there, and fail over to it"
-                : "bring the missing nodes back, choose the standby with the most WAL, or pass -AllowDataLoss to accept the loss of acknowledged commits",
+                : "bring the missing nodes back, choose the standby with the most WAL, or pass -AllowDataLoss to accept the loss of "
+                    + "acknowledged commits",
             Reason.DataLossNotAllowed);
     }
 }

@@ -38,7 +38,16 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         var proxies = await ListOrEmptyAsync(StoreKeys.Proxies, cancellationToken);
         var known = _config.Poolers.ToDictionary(
             p => p.Name,
-            p => (Info: new PoolerInfo { Cluster = _config.Name, Name = p.Name, Host = p.Host, Port = p.Port, Node = p.Node.Length > 0 ? p.Node : null, Keeper = p.Keeper.ToString() }, Configured: true),
+            p => (Info: new PoolerInfo
+            {
+                Cluster = _config.Name,
+                Name = p.Name,
+                Host = p.Host,
+                Port = p.Port,
+                Node = p.Node.Length > 0 ? p.Node : null,
+                Keeper = p.Keeper.ToString()
+            },
+                Configured: true),
             StringComparer.Ordinal);
         foreach (var entry in registered)
         {
@@ -48,7 +57,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             }
         }
 
-        var reports = proxies.Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>().ToDictionary(p => p.Pooler, StringComparer.Ordinal);
+        var reports = proxies.Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>()
+            .ToDictionary(p => p.Pooler, StringComparer.Ordinal);
         return await Task.WhenAll(known.Values.OrderBy(p => p.Info.Name, StringComparer.Ordinal).Select(async p => new PoolerObservation(
             await AskAsync(p.Info, cancellationToken), reports.GetValueOrDefault(p.Info.Name), p.Configured)));
     }
@@ -110,11 +120,14 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     public async Task<ClusterView> ObserveForCheckupAsync(CancellationToken cancellationToken) =>
         await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), cancellationToken);
 
-    /// <summary>The standbys that are ahead of the primary. The reports were made at different moments, so the primary is asked again.</summary>
+    /// <summary>
+    /// The standbys that are ahead of the primary. The reports were made at different moments, so the primary is asked again.
+    /// </summary>
     public async Task<IReadOnlyCollection<string>> FindAheadAsync(
         IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers, CancellationToken cancellationToken)
     {
-        if (answers.FirstOrDefault(p => answers.Any(s => StandbyLag.IsAhead(s.Report?.Postgres, p.Report?.Postgres))).Node is not { } primary)
+        if (answers.FirstOrDefault(p => answers.Any(s => StandbyLag.IsAhead(s.Report?.Postgres, p.Report?.Postgres))).Node
+            is not { } primary)
         {
             return [];
         }
@@ -123,7 +136,9 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         return [.. answers.Where(a => StandbyLag.IsAhead(a.Report?.Postgres, later)).Select(a => a.Node.Name)];
     }
 
-    /// <summary>Turns the agents' reports into rows: lag, synchronous state and upstream come from looking at all of them together.</summary>
+    /// <summary>
+    /// Turns the agents' reports into rows: lag, synchronous state and upstream come from looking at all of them together.
+    /// </summary>
     /// <param name="answers">Of each node what its agent answered, or why there is no answer.</param>
     /// <param name="suspended">The nodes out of service.</param>
     /// <param name="ahead">The result of <see cref="FindAheadAsync"/>: the lag of these standbys is unknown, not 0.</param>
@@ -132,7 +147,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         IReadOnlyDictionary<string, NodeSuspension> suspended,
         IReadOnlyCollection<string>? ahead = null)
     {
-        var primary = answers.FirstOrDefault(a => a.Report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running }).Report?.Postgres;
+        var primary =
+            answers.FirstOrDefault(a => a.Report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running }).Report?.Postgres;
         return [.. answers.Select(a =>
         {
             var server = a.Report?.Postgres;
@@ -152,7 +168,9 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                     Timeline = server?.Timeline ?? 0,
                     Lsn = server?.Lsn?.ToString(),
                     ReplayLsn = server?.ReplayLsn?.ToString(),
-                    LagBytes = server?.Role == NodeRole.Standby && primary?.Lsn is { } written && applied is { } replayed ? replayed.BytesBehind(written) : null,
+                    LagBytes = server?.Role == NodeRole.Standby && primary?.Lsn is { } written && applied is { } replayed
+                        ? replayed.BytesBehind(written)
+                        : null,
                     LagSeconds = isAhead ? null : server?.ReplayLagSeconds,
                     Upstream = server?.UpstreamAddress is { } upstream ? NameOf(upstream) : null,
                     FailureDomain = a.Node.FailureDomain,
@@ -208,7 +226,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     private string NameOf(string address) =>
         _config.Nodes.FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == address)?.Name ?? address;
 
-    private async Task<(NodeConfig Node, NodeReport? Report, string Error, bool IsPgcm)> AskAsync(NodeConfig node, CancellationToken cancellationToken)
+    private async Task<(NodeConfig Node, NodeReport? Report, string Error, bool IsPgcm)> AskAsync(
+        NodeConfig node, CancellationToken cancellationToken)
     {
         try
         {

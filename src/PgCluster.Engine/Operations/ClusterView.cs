@@ -49,7 +49,8 @@ internal sealed record ClusterView
     public UnloggedTables? UnloggedTables { get; init; }
 
     /// <summary>
-    /// True when the PostgreSQL of the published primary answers although no agent says that it runs as a primary: asked directly, over the network.
+    /// True when the PostgreSQL of the published primary answers although no agent says that it runs as a primary: asked directly, over the
+    /// network.
     /// </summary>
     public bool PublishedPrimaryAnswers { get; init; }
 
@@ -67,7 +68,9 @@ internal sealed record ClusterView
 
     /// <summary>The evidence of a check that nobody runs as a primary: what each node is instead.</summary>
     public string NoPrimaryEvidence =>
-        "no node runs as a primary: " + string.Join("; ", Nodes.Select(n => $"{n.Name} is {n.Node.Role} {n.Node.State}{(n.Node.Evidence.Length == 0 ? "" : $", {n.Node.Evidence}")}"));
+        "no node runs as a primary: " + string.Join(
+            "; ",
+            Nodes.Select(n => $"{n.Name} is {n.Node.Role} {n.Node.State}{(n.Node.Evidence.Length == 0 ? "" : $", {n.Node.Evidence}")}"));
 
     /// <summary>The node the published address belongs to; null when none.</summary>
     public NodeObservation? PublishedNode =>
@@ -101,7 +104,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>Why the agent gave no <see cref="Inspection"/>.</summary>
     public string? InspectionError { get; init; }
 
-    /// <summary>True when its agent is pgsql-cluster-manager's: what is known of the node is what another agent sees of it in Pacemaker.</summary>
+    /// <summary>
+    /// True when its agent is pgsql-cluster-manager's: what is known of the node is what another agent sees of it in Pacemaker.
+    /// </summary>
     public bool IsPgcm { get; init; }
 
     /// <summary>True when its agent answers, whoever's it is.</summary>

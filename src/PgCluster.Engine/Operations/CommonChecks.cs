@@ -11,7 +11,9 @@ internal static class CommonChecks
         var healthy = view.Store.Endpoints.Count(e => e.Healthy);
         var evidence = $"{healthy} of {view.Store.Endpoints.Count} etcd endpoints answer";
         return !view.Store.HasQuorum
-            ? new("StoreQuorum", CheckStatus.Failed, evidence + ", and a linearizable read fails", "bring etcd's majority back first", Reason.NoQuorum)
+            ? new(
+                "StoreQuorum", CheckStatus.Failed, evidence + ", and a linearizable read fails", "bring etcd's majority back first",
+                Reason.NoQuorum)
             : StoreFull(view.Store) is { } full
             ? full
             : healthy < view.Store.Endpoints.Count
@@ -20,10 +22,12 @@ internal static class CommonChecks
     }
 
     /// <summary>The store takes no more writes; null when it does.</summary>
-    public static PreflightCheck? StoreFull(StoreHealth store) => store.Endpoints.Where(e => e.IsFull).Select(e => e.Endpoint).ToArray() is [_, ..] full
-        ? new("StoreSpace", CheckStatus.Failed, $"etcd is full and takes no more writes, says {string.Join(", ", full)}: nobody could take over",
-            "make room: etcdctl compact, etcdctl defrag for each member, then etcdctl alarm disarm", Reason.StoreFull)
-        : null;
+    public static PreflightCheck? StoreFull(StoreHealth store) =>
+        store.Endpoints.Where(e => e.IsFull).Select(e => e.Endpoint).ToArray() is [_, ..] full
+            ? new("StoreSpace", CheckStatus.Failed,
+                $"etcd is full and takes no more writes, says {string.Join(", ", full)}: nobody could take over",
+                "make room: etcdctl compact, etcdctl defrag for each member, then etcdctl alarm disarm", Reason.StoreFull)
+            : null;
 
     /// <summary>Nobody else works on the cluster.</summary>
     public static PreflightCheck LockFree(ClusterView view, string? heldLockKey = null) => view.Lock is { } held && held.Key != heldLockKey

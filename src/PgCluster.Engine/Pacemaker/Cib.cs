@@ -7,8 +7,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// Pacemaker's cluster information base, as far as it is about PostgreSQL: who is a member, what the resource agents say of their servers, and what stands in the way of a failover. It is read from what
-/// <c>cibadmin --query --local</c> prints; schemas of Pacemaker 1.1 to 3.0 are understood.
+/// Pacemaker's cluster information base, as far as it is about PostgreSQL: who is a member, what the resource agents say of their servers,
+/// and what stands in the way of a failover. It is read from what <c>cibadmin --query --local</c> prints; schemas of Pacemaker 1.1 to 3.0
+/// are understood.
 /// </summary>
 internal sealed record Cib
 {
@@ -20,7 +21,10 @@ internal sealed record Cib
     /// <summary>Whether Pacemaker leaves all resources alone (<c>maintenance-mode</c>).</summary>
     public required bool InMaintenance { get; init; }
 
-    /// <summary>Whether a node that is lost is fenced before its resources start elsewhere (<c>fencing-enabled</c>, before Pacemaker 3.0.2 <c>stonith-enabled</c>, which is on unless it is turned off).</summary>
+    /// <summary>
+    /// Whether a node that is lost is fenced before its resources start elsewhere (<c>fencing-enabled</c>, before Pacemaker 3.0.2
+    /// <c>stonith-enabled</c>, which is on unless it is turned off).
+    /// </summary>
     public required bool Fences { get; init; }
 
     /// <summary>What a partition does with its resources when it has no quorum (<c>no-quorum-policy</c>).</summary>
@@ -35,7 +39,9 @@ internal sealed record Cib
     /// <summary>Location constraints that moving a resource by hand leaves behind (<c>cli-prefer-…</c>, <c>cli-ban-…</c>).</summary>
     public required IReadOnlyList<CibConstraint> Moves { get; init; }
 
-    /// <summary>Names of the nodes that an XPath selects: elements that bear a node's name (<c>uname</c>), or failing that its id.</summary>
+    /// <summary>
+    /// Names of the nodes that an XPath selects: elements that bear a node's name (<c>uname</c>), or failing that its id.
+    /// </summary>
     /// <param name="xpath">XPath 1.0 over the whole document.</param>
     public IReadOnlySet<string> Select(string xpath) => (_document?.XPathSelectElements(xpath) ?? [])
         .Select(e => Nodes.FirstOrDefault(n => n.Name == Text(e, "uname")) ?? Nodes.FirstOrDefault(n => n.Id == Text(e, "id")))
@@ -57,7 +63,8 @@ internal sealed record Cib
 
         if (cib.Name.LocalName != "cib" || cib.Element("configuration") is not { } configuration)
         {
-            throw new PgClusterException(Reason.NotSupportedHere, $"cibadmin did not print a cluster information base: its document is a <{cib.Name.LocalName}>");
+            throw new PgClusterException(
+                Reason.NotSupportedHere, $"cibadmin did not print a cluster information base: its document is a <{cib.Name.LocalName}>");
         }
 
         var options = Pairs(configuration.Element("crm_config"));
@@ -69,13 +76,22 @@ internal sealed record Cib
             InMaintenance = IsTrue(options.GetValueOrDefault("maintenance-mode")),
             Fences = IsTrue(options.GetValueOrDefault("fencing-enabled") ?? options.GetValueOrDefault("stonith-enabled", "true")),
             QuorumPolicy = options.GetValueOrDefault("no-quorum-policy", "stop"),
-            Nodes = [.. (configuration.Element("nodes")?.Elements("node") ?? []).Select(n => NodeOf(n, states[Text(n, "uname")].FirstOrDefault()))],
-            Servers = [.. (configuration.Element("resources")?.Descendants("primitive") ?? []).Select(p => (Primitive: p, Template: TemplateOf(p))).Where(r => IsPgsql(r.Template ?? r.Primitive)).Select(r => ServerOf(r.Primitive, r.Template))],
+            Nodes =
+            [
+                .. (configuration.Element("nodes")?.Elements("node") ?? [])
+                    .Select(n => NodeOf(n, states[Text(n, "uname")].FirstOrDefault()))
+            ],
+            Servers =
+            [
+                .. (configuration.Element("resources")?.Descendants("primitive") ?? []).Select(p => (Primitive: p, Template: TemplateOf(p)))
+                    .Where(r => IsPgsql(r.Template ?? r.Primitive)).Select(r => ServerOf(r.Primitive, r.Template))
+            ],
             Moves =
             [
                 .. (configuration.Element("constraints")?.Elements("rsc_location") ?? [])
                     .Select(c => new CibConstraint(Text(c, "id"), Text(c, "rsc")))
-                    .Where(c => c.Id.StartsWith("cli-prefer-", StringComparison.Ordinal) || c.Id.StartsWith("cli-ban-", StringComparison.Ordinal)),
+                    .Where(c =>
+                        c.Id.StartsWith("cli-prefer-", StringComparison.Ordinal) || c.Id.StartsWith("cli-ban-", StringComparison.Ordinal)),
             ],
         };
     }
@@ -97,18 +113,22 @@ internal sealed record Cib
             ExitReasons = ExitReasons(state),
         };
 
-        static bool IsOn(string value) => value is "true" or "online" || (long.TryParse(value, CultureInfo.InvariantCulture, out var since) && since > 0);
+        static bool IsOn(string value) =>
+            value is "true" or "online" || (long.TryParse(value, CultureInfo.InvariantCulture, out var since) && since > 0);
     }
 
     /// <summary>What the resource agents said when an action failed last, by resource.</summary>
     private static Dictionary<string, string> ExitReasons(XElement? state) => (state?.Descendants("lrm_resource") ?? [])
-        .Select(r => (Resource: Text(r, "id").Split(':')[0], Failed: r.Elements("lrm_rsc_op").Where(o => Text(o, "exit-reason").Length > 0).MaxBy(When)))
+        .Select(r => (Resource: Text(r, "id").Split(':')[0],
+            Failed: r.Elements("lrm_rsc_op").Where(o => Text(o, "exit-reason").Length > 0).MaxBy(When)))
         .Where(r => r.Failed is not null).DistinctBy(r => r.Resource)
         .ToDictionary(r => r.Resource, r => Text(r.Failed!, "exit-reason"), StringComparer.Ordinal);
 
-    private static long When(XElement action) => long.TryParse(Text(action, "last-rc-change"), CultureInfo.InvariantCulture, out var seconds) ? seconds : 0;
+    private static long When(XElement action) =>
+        long.TryParse(Text(action, "last-rc-change"), CultureInfo.InvariantCulture, out var seconds) ? seconds : 0;
 
-    private static bool IsPgsql(XElement resource) => Text(resource, "class") == "ocf" && Text(resource, "provider") == "heartbeat" && Text(resource, "type") == "pgsql";
+    private static bool IsPgsql(XElement resource) =>
+        Text(resource, "class") == "ocf" && Text(resource, "provider") == "heartbeat" && Text(resource, "type") == "pgsql";
 
     /// <summary>What a primitive is made from, which then says its class and type; null for one that says so itself.</summary>
     private static XElement? TemplateOf(XElement primitive) => Text(primitive, "template") is { Length: > 0 } name
@@ -124,8 +144,11 @@ internal sealed record Cib
         }
 
         var around = primitive.Ancestors().FirstOrDefault(a => a.Name.LocalName is "master" or "clone");
-        var isPromotable = around is not null && (around.Name.LocalName == "master" || IsTrue(Pairs(around, "meta_attributes").GetValueOrDefault("promotable")));
-        return new PgsqlResource(Text(primitive, "id"), isPromotable ? Text(around!, "id") : null, settings.GetValueOrDefault("tmpdir", "/var/lib/pgsql/tmp"), settings.GetValueOrDefault("pgdata", "/var/lib/pgsql/data"))
+        var isPromotable = around is not null
+            && (around.Name.LocalName == "master" || IsTrue(Pairs(around, "meta_attributes").GetValueOrDefault("promotable")));
+        return new PgsqlResource(
+            Text(primitive, "id"), isPromotable ? Text(around!, "id") : null, settings.GetValueOrDefault("tmpdir", "/var/lib/pgsql/tmp"),
+            settings.GetValueOrDefault("pgdata", "/var/lib/pgsql/data"))
         {
             IsSynchronous = settings.GetValueOrDefault("rep_mode") == "sync",
         };
@@ -135,7 +158,8 @@ internal sealed record Cib
     private static Dictionary<string, string> Pairs(XElement? element, string? set = null)
     {
         var pairs = new Dictionary<string, string>(StringComparer.Ordinal);
-        foreach (var pair in (element?.Elements() ?? []).Where(e => set is null || e.Name.LocalName == set).SelectMany(e => e.Elements("nvpair")))
+        foreach (var pair in (element?.Elements() ?? []).Where(e => set is null || e.Name.LocalName == set)
+            .SelectMany(e => e.Elements("nvpair")))
         {
             pairs[Text(pair, "name")] = Text(pair, "value");
         }
@@ -175,7 +199,9 @@ internal sealed record CibNode
 
 /// <summary>PostgreSQL as Pacemaker runs it.</summary>
 /// <param name="Name">The primitive; the attributes of the nodes begin with it.</param>
-/// <param name="Group">The clone around it, promotable or of the old kind <c>master</c>, which is what is moved; null when its instances cannot be promoted.</param>
+/// <param name="Group">
+/// The clone around it, promotable or of the old kind <c>master</c>, which is what is moved; null when its instances cannot be promoted.
+/// </param>
 /// <param name="TemporaryDirectory">Where the agent keeps its lock file, on every node (<c>tmpdir</c>).</param>
 /// <param name="DataDirectory">The server's data directory, on every node (<c>pgdata</c>).</param>
 internal sealed record PgsqlResource(string Name, string? Group, string TemporaryDirectory, string DataDirectory)

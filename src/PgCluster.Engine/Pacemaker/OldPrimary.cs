@@ -4,8 +4,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// Brings the server of an old primary back as a standby. The resource agent leaves a lock file wherever a server was the primary and was not the last to stop, and does not start it while that is there, after a
-/// planned failover too. Where it is proven that the new primary has everything this server has, the file says nothing any more.
+/// Brings the server of an old primary back as a standby. The resource agent leaves a lock file wherever a server was the primary and was
+/// not the last to stop, and does not start it while that is there, after a planned failover too. Where it is proven that the new primary
+/// has everything this server has, the file says nothing any more.
 /// </summary>
 internal sealed class OldPrimary(PacemakerContext node)
 {
@@ -21,7 +22,8 @@ internal sealed class OldPrimary(PacemakerContext node)
     /// <param name="look">What Pacemaker says.</param>
     /// <param name="own">The server of this node.</param>
     public bool IsDue(PacemakerSnapshot look, PostgresStatus own) =>
-        look is { Roles.Primary: { } primary, Report.InMaintenance: false } && primary.Node.Name != node.Self.Name && own.PostmasterPid == 0 && (look.Report.LockFile || _owesRefresh)
+        look is { Roles.Primary: { } primary, Report.InMaintenance: false } && primary.Node.Name != node.Self.Name && own.PostmasterPid == 0
+        && (look.Report.LockFile || _owesRefresh)
         && look.Report.Of(node.Self.Name) is { IsOnline: true, InStandby: false };
 
     /// <summary>Does it when it is due. Says once why it cannot be done.</summary>
@@ -73,7 +75,12 @@ internal sealed class OldPrimary(PacemakerContext node)
             var plan = RejoinRule.Decide(await node.Server.StandbySource.InspectAsync(upstream, cancellationToken), new RejoinOptions());
             if (plan.Method != RejoinMethod.Follow)
             {
-                throw new PgClusterException(Reason.NodeNeeded, $"{node.Self.Name} cannot simply replicate from {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back") { Target = node.Self.Name };
+                throw new PgClusterException(
+                    Reason.NodeNeeded,
+                    $"{node.Self.Name} cannot simply replicate from {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back")
+                    {
+                        Target = node.Self.Name
+                    };
             }
 
             _owesRefresh = true;

@@ -70,7 +70,9 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
                 var promoted = _node.Time.GetElapsedTime(began);
                 var (address, revision) = await _publisher.PublishSelfAsync(cancellationToken);
                 _node.Wake();
-                return new Promotion(status.Timeline, address, revision, promoted.TotalMilliseconds, (_node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
+                return new Promotion(
+                    status.Timeline, address, revision, promoted.TotalMilliseconds,
+                    (_node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
             }
 
             if (_node.Time.GetElapsedTime(looked) > BetweenLooks)
@@ -103,12 +105,16 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     }
 
     /// <summary>The synchronous standby that Pacemaker may promote now; null when there is none.</summary>
-    public async Task<CibNode?> FindSynchronousAsync(CancellationToken cancellationToken) => (await _node.RolesAsync(cancellationToken)).Synchronous?.Node;
+    public async Task<CibNode?> FindSynchronousAsync(CancellationToken cancellationToken) =>
+        (await _node.RolesAsync(cancellationToken)).Synchronous?.Node;
 
     /// <summary>The address that a node would be published by.</summary>
-    public Task<string> GetAddressAsync(CibNode node, CancellationToken cancellationToken) => _publisher.AddressOfAsync(node, cancellationToken);
+    public Task<string> GetAddressAsync(CibNode node, CancellationToken cancellationToken) =>
+        _publisher.AddressOfAsync(node, cancellationToken);
 
-    /// <summary>As <see cref="MoveAsync"/>, for a client that holds the cluster's lock and has no operation of its own: while that lock stands.</summary>
+    /// <summary>
+    /// As <see cref="MoveAsync"/>, for a client that holds the cluster's lock and has no operation of its own: while that lock stands.
+    /// </summary>
     /// <returns>The lock's key.</returns>
     public async Task<string> MoveForLockHolderAsync(string target, CancellationToken cancellationToken)
     {
@@ -120,7 +126,8 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     public override async Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
         new(await _node.Server.StandbySource.InspectAsync(_node.Known(upstream), cancellationToken), null);
 
-    public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    public override async Task<RejoinOutcome> RejoinAsync(
+        OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken);
         using var gate = await _node.EnterAsync(cancellationToken);
@@ -134,13 +141,22 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         var server = roles.Servers.FirstOrDefault(s => s.Node.Name == target);
         return server is { SyncState: SyncState.Sync }
             ? roles
-            : throw new PgClusterException(Reason.NoEligibleCandidate, $"Pacemaker does not have {target} as the synchronous standby any more: {server?.Evidence ?? "it does not know it"}") { Target = target };
+            : throw new PgClusterException(
+                Reason.NoEligibleCandidate,
+                $"Pacemaker does not have {target} as the synchronous standby any more: {server?.Evidence ?? "it does not know it"}")
+                {
+                    Target = target
+                };
     }
 
-    /// <summary>The promotion of a node whose agent does not tell: Pacemaker has it as the primary, it accepts writes at its address, and that is published, by its own agent or by this one.</summary>
+    /// <summary>
+    /// The promotion of a node whose agent does not tell: Pacemaker has it as the primary, it accepts writes at its address, and that is
+    /// published, by its own agent or by this one.
+    /// </summary>
     private async Task<Promotion> WaitForOtherAsync(string node, CancellationToken cancellationToken)
     {
-        var known = _node.Config.Nodes.FirstOrDefault(n => n.Name == node) ?? throw new PgClusterException(Reason.NodeNotFound, $"no node is named {node}") { Target = node };
+        var known = _node.Config.Nodes.FirstOrDefault(n => n.Name == node)
+            ?? throw new PgClusterException(Reason.NodeNotFound, $"no node is named {node}") { Target = node };
         var began = _node.Time.GetTimestamp();
         while (true)
         {
@@ -154,9 +170,12 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
                 {
                     var promoted = _node.Time.GetElapsedTime(began);
                     await _publisher.WriteAsync(before, primary.Node, cancellationToken);
-                    if (await _publisher.ReadAsync(cancellationToken) is { } entry && PrimaryAddress.TryParse(entry.Value, out var address) && address == new PrimaryAddress(known.Host, known.Port))
+                    if (await _publisher.ReadAsync(cancellationToken) is { } entry && PrimaryAddress.TryParse(entry.Value, out var address)
+                        && address == new PrimaryAddress(known.Host, known.Port))
                     {
-                        return new Promotion(answer.Timeline, entry.Value, entry.ModRevision, promoted.TotalMilliseconds, (_node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
+                        return new Promotion(
+                            answer.Timeline, entry.Value, entry.ModRevision, promoted.TotalMilliseconds,
+                            (_node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
                     }
                 }
             }
@@ -169,9 +188,12 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     /// <summary>A promotion that Pacemaker will not bring about is not waited for.</summary>
     private static void RefuseHopeless(PacemakerSnapshot look, string node)
     {
-        if (look.Roles?.Servers.FirstOrDefault(s => s.Node.Name == node) is { } server && server.Failures.TryGetValue("promote", out var failures))
+        if (look.Roles?.Servers.FirstOrDefault(s => s.Node.Name == node) is { } server
+            && server.Failures.TryGetValue("promote", out var failures))
         {
-            throw new PgClusterException(Reason.PostgresUnavailable, string.Create(CultureInfo.InvariantCulture, $"Pacemaker could not promote {node} ({failures} failures): {server.Evidence}")) { Target = node };
+            throw new PgClusterException(Reason.PostgresUnavailable, string.Create(
+                CultureInfo.InvariantCulture,
+                $"Pacemaker could not promote {node} ({failures} failures): {server.Evidence}")) { Target = node };
         }
     }
 }

@@ -8,7 +8,8 @@ namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>What the parts of an agent under Pacemaker share: its node's ports, and what it has seen last.</summary>
 internal sealed class PacemakerContext(
-    NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store, TimeProvider time, ILogger logger, string version, string machine)
+    NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store,
+    TimeProvider time, ILogger logger, string version, string machine)
     : AgentContext(self, config, server, store, time, logger, version, machine)
 {
     private volatile PacemakerSnapshot? _look;
@@ -30,10 +31,12 @@ internal sealed class PacemakerContext(
     public async Task<PacemakerRoles> RolesAsync(CancellationToken cancellationToken)
     {
         var look = await LookAsync(cancellationToken);
-        return look.Roles ?? throw new PgClusterException(look.Error!.Reason, $"{Self.Name}: {look.Error.Message}", look.Error) { Target = Self.Name };
+        return look.Roles
+            ?? throw new PgClusterException(look.Error!.Reason, $"{Self.Name}: {look.Error.Message}", look.Error) { Target = Self.Name };
     }
 
-    public override NodeReport Describe(PostgresStatus status) => base.Describe(status) with { FoundRunning = true, Pacemaker = Seen?.Report };
+    public override NodeReport Describe(PostgresStatus status) =>
+        base.Describe(status) with { FoundRunning = true, Pacemaker = Seen?.Report };
 
     public override void LogFailure(PgClusterException error) => PacemakerLog.RoundFailed(Logger, error.Reason, error.Message);
 

@@ -7,9 +7,12 @@ namespace PgCluster.Engine.Pacemaker;
 internal static class PacemakerDataDirectory
 {
     /// <summary>The node with its data directory. Pacemaker may come up after its agent: it is waited for.</summary>
-    /// <exception cref="PgClusterException">The node has none, and Pacemaker cannot be asked, or does not know which resource is meant; the reason is that of the question.</exception>
+    /// <exception cref="PgClusterException">
+    /// The node has none, and Pacemaker cannot be asked, or does not know which resource is meant; the reason is that of the question.
+    /// </exception>
     public static async Task<NodeConfig> CompleteAsync(
-        NodeConfig node, IPacemaker pacemaker, PacemakerConfig options, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
+        NodeConfig node, IPacemaker pacemaker, PacemakerConfig options, TimeProvider time, ILogger logger,
+        CancellationToken cancellationToken)
     {
         var said = false;
         while (node.DataDirectory.Length == 0)
@@ -31,7 +34,9 @@ internal static class PacemakerDataDirectory
             }
             catch (PgClusterException e)
             {
-                throw new PgClusterException(e.Reason, $"node {node.Name} has no data_directory, and Pacemaker does not say which it is: {e.Message}", e) { Target = node.Name };
+                throw new PgClusterException(
+                    e.Reason, $"node {node.Name} has no data_directory, and Pacemaker does not say which it is: {e.Message}",
+                    e) { Target = node.Name };
             }
         }
 

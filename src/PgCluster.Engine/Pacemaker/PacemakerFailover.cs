@@ -4,7 +4,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 
-/// <summary>The failover where Pacemaker moves the primary: it is asked, and waited for. Whatever becomes of it, the constraint goes.</summary>
+/// <summary>
+/// The failover where Pacemaker moves the primary: it is asked, and waited for. Whatever becomes of it, the constraint goes.
+/// </summary>
 internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest request, PacemakerAgents agents)
     : FailoverOperation(cluster, request)
 {
@@ -34,7 +36,8 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
         // Where Pacemaker runs nothing there is nobody to wait for; nor is there where nobody removes the lock file.
         string[] standbys = [.. view.Nodes
-            .Where(n => n.Name != target && n.Answers && (n.Name != from || !isPgcm) && view.Pacemaker?.Of(n.Name) is { IsOnline: true, InStandby: false })
+            .Where(n => n.Name != target && n.Answers && (n.Name != from || !isPgcm)
+                && view.Pacemaker?.Of(n.Name) is { IsOnline: true, InStandby: false })
             .Select(n => n.Name)];
 
         LockStep();
@@ -46,12 +49,15 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
         PauseStep();
         Step(StepNames.Move, $"ask Pacemaker to move the primary from {from} to {target}", [target], Options.MigrateTimeout,
-            Guarded(MoveAsync), undo: ("take the constraint back, at the end in any case, and wait for a primary", UndoMoveAsync), atEnd: ClearAsync);
+            Guarded(MoveAsync), undo: ("take the constraint back, at the end in any case, and wait for a primary", UndoMoveAsync),
+            atEnd: ClearAsync);
         Step(StepNames.Promote, $"wait until {target} accepts writes, and publish its address", [target], Options.MigrateTimeout,
             Guarded(PromoteAsync), pointOfNoReturn: true);
         ResumeSteps();
         Step("clear", "take back the constraint that moved the primary", [target], Options.MigrateTimeout, ClearAsync);
-        Step("settle", $"{(isPgcm ? "wait until the others" : $"have {from} started as a standby where that is safe, and wait until all")} stream from {target}",
+        Step("settle",
+            $"{(isPgcm ? "wait until the others" : $"have {from} started as a standby where that is safe, and wait until all")} stream "
+                + $"from {target}",
             standbys, Options.FollowTimeout, ct => SettleAsync(standbys, ct));
     }
 
@@ -65,11 +71,15 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             var actions = await agents.AnyAsync(target, agent => agent.SimulateMoveAsync(target, budget.Token));
             return actions.Count > 0
                 ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
-                : new PreflightCheck(Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}", "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);
+                : new PreflightCheck(
+                    Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}",
+                    "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            return new PreflightCheck(Name, CheckStatus.Warning, $"what Pacemaker would do cannot be rehearsed: {e.Message}", "see whether crm_simulate is installed there");
+            return new PreflightCheck(
+                Name, CheckStatus.Warning, $"what Pacemaker would do cannot be rehearsed: {e.Message}",
+                "see whether crm_simulate is installed there");
         }
     }
 
@@ -88,7 +98,10 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
                 seen = target.IsPgcm ? nodes.Select(n => n.Pacemaker).FirstOrDefault(p => p is { Error: null }) : target.Pacemaker;
                 if (seen is { Error: null } && seen.Primary == Plan.From && seen.Synchronous == Target.Name)
                 {
-                    return string.Create(CultureInfo.InvariantCulture, $"revision {Plan.Revision}, {Target.Name} is the synchronous standby and has replayed {target.Postgres?.ReplayLsn?.ToString() ?? "what its agent does not say"}");
+                    return string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"revision {Plan.Revision}, {Target.Name} is the synchronous standby and has replayed "
+                            + $"{target.Postgres?.ReplayLsn?.ToString() ?? "what its agent does not say"}");
                 }
 
                 if (seen is not { Error: null, Synchronous: null } || seen.Primary != Plan.From)
@@ -110,17 +123,22 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         if (new[] { primary, target }.FirstOrDefault(n => !n.Answers) is { } silent)
         {
-            throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {silent.Name} does not answer: {silent.Node.Evidence}") { Target = silent.Name };
+            throw new PgClusterException(
+                Reason.AgentUnreachable, $"the agent of {silent.Name} does not answer: {silent.Node.Evidence}") { Target = silent.Name };
         }
 
         if (!primary.IsRunningPrimary)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{primary.Name} is {primary.Node.Role} and {primary.Node.State} now") { Target = primary.Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"{primary.Name} is {primary.Node.Role} and {primary.Node.State} now") { Target = primary.Name };
         }
     }
 
     private PgClusterException Stale(PacemakerReport? seen, Exception? inner) => new(
-        Reason.PlanStale, $"Pacemaker has {seen?.Primary ?? "nobody"} as the primary and {seen?.Synchronous ?? "nobody"} as its synchronous standby now{(seen?.Error is { } error ? $": {error}" : "")}", inner) { Target = Target.Name };
+        Reason.PlanStale,
+        $"Pacemaker has {seen?.Primary ?? "nobody"} as the primary and {seen?.Synchronous ?? "nobody"} as its synchronous standby "
+            + $"now{(seen?.Error is { } error ? $": {error}" : "")}",
+        inner) { Target = Target.Name };
 
     private async Task<string> MoveAsync(CancellationToken cancellationToken)
     {
@@ -134,7 +152,8 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         try
         {
-            return Promoted(await agents.AnyAsync(Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)));
+            return Promoted(
+                await agents.AnyAsync(Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)));
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -148,7 +167,10 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         }
     }
 
-    /// <summary>Until there is a primary that Pacemaker and the store agree on: the old one, or the target after all. The poolers are led to it before they are resumed.</summary>
+    /// <summary>
+    /// Until there is a primary that Pacemaker and the store agree on: the old one, or the target after all. The poolers are led to it
+    /// before they are resumed.
+    /// </summary>
     private async Task<string> UndoMoveAsync(CancellationToken cancellationToken)
     {
         var cleared = await ClearAsync(cancellationToken);
@@ -158,14 +180,17 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             if (nodes.FirstOrDefault(n => n.IsRunningPrimary && (n.IsPgcm || n.Pacemaker?.Primary == n.Name)) is { Name: var name })
             {
                 Primary = name;
-                return $"{cleared}; {name} is the primary{(name == Plan.From ? " still" : "")}, and {await LeadToAsync(Config.Node(name), cancellationToken)}";
+                return $"{cleared}; {name} is the primary{(name == Plan.From ? " still" : "")}, "
+                    + $"and {await LeadToAsync(Config.Node(name), cancellationToken)}";
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
     }
 
-    /// <summary>By any agent. Where nobody was promoted the target may be gone with its host, and poolers are paused while it is waited for.</summary>
+    /// <summary>
+    /// By any agent. Where nobody was promoted the target may be gone with its host, and poolers are paused while it is waited for.
+    /// </summary>
     private async Task<string> ClearAsync(CancellationToken cancellationToken)
     {
         if (!_asked)
@@ -216,7 +241,9 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         catch (OperationCanceledException e)
         {
             throw new PgClusterException(
-                Reason.StepTimeout, $"{string.Join("; ", left.Select(name => $"{name} does not stream from {Target.Name}: {states.GetValueOrDefault(name)}"))}", e) { Target = left[0] };
+                Reason.StepTimeout,
+                $"{string.Join("; ", left.Select(name => $"{name} does not stream from {Target.Name}: {states.GetValueOrDefault(name)}"))}",
+                e) { Target = left[0] };
         }
 
         return $"{string.Join(", ", nodes.Where(states.ContainsKey))} stream from {Target.Name}{settled}";
@@ -224,7 +251,8 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
     private bool Streams(NodeObservation node)
     {
-        if (node.Node is not { Role: NodeRole.Standby, State: NodeState.Running } || node.Node.Upstream != Target.Name || (!node.IsPgcm && node.Node.Timeline < Promotion!.Timeline))
+        if (node.Node is not { Role: NodeRole.Standby, State: NodeState.Running } || node.Node.Upstream != Target.Name
+            || (!node.IsPgcm && node.Node.Timeline < Promotion!.Timeline))
         {
             return false;
         }
@@ -244,7 +272,8 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     }
 
     private static NodeObservation Of(IEnumerable<NodeObservation> nodes, string name) =>
-        nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(Reason.NodeNotFound, $"no node is named {name}") { Target = name };
+        nodes.FirstOrDefault(n => n.Name == name)
+        ?? throw new PgClusterException(Reason.NodeNotFound, $"no node is named {name}") { Target = name };
 
     private async Task<NodeReport?> LookAsync(string name, CancellationToken cancellationToken)
     {

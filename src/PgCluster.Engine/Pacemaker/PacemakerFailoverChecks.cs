@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// Decides whether a planned failover may be asked of Pacemaker. Pure. The target is the standby that Pacemaker has as the synchronous one, and no other: its resource agent promotes nobody else. A
-/// primary that is gone Pacemaker replaces by itself.
+/// Decides whether a planned failover may be asked of Pacemaker. Pure. The target is the standby that Pacemaker has as the synchronous one,
+/// and no other: its resource agent promotes nobody else. A primary that is gone Pacemaker replaces by itself.
 /// </summary>
 internal static class PacemakerFailoverChecks
 {
@@ -26,19 +26,36 @@ internal static class PacemakerFailoverChecks
             .. FailoverChecks.PoolersInUse(view).Select(p => FailoverChecks.Pooler(view, p, from, false, request)),
             .. FailoverChecks.Proxies(view, false, request),
         ];
-        return view.Judged(OperationKinds.Failover, checks) with { To = target, Candidates = candidates, Blockers = view.Blockers, Nodes = [.. view.Nodes.Select(n => n.Node)] };
+        return view.Judged(OperationKinds.Failover, checks) with
+        {
+            To = target,
+            Candidates = candidates,
+            Blockers = view.Blockers,
+            Nodes = [.. view.Nodes.Select(n => n.Node)]
+        };
     }
 
     /// <summary>As for any planned failover, and Pacemaker has to have the node as the synchronous standby.</summary>
     private static IReadOnlyList<CandidateVerdict> Candidates(ClusterView view, FailoverConfig options)
     {
-        var judged = CandidateRule.Judge([.. view.Nodes.Select(n => AsFarAsKnown(view, n))], view.Primary, false, options.MaxLag).Select(c => Told(view, c)).Select(c => view.Pacemaker?.Of(c.Node) is { } member && member.SyncState == SyncState.Sync
-            ? c
-            : new CandidateVerdict(c.Node, false, 0, [.. c.Eligible ? [] : c.Reasons, $"Pacemaker does not have it as the synchronous standby: {view.Pacemaker?.Of(c.Node)?.Evidence ?? "nothing is known of it there"}"])).ToArray();
+        var judged = CandidateRule.Judge([.. view.Nodes.Select(n => AsFarAsKnown(view, n))], view.Primary, false, options.MaxLag)
+            .Select(c => Told(view, c)).Select(c => view.Pacemaker?.Of(c.Node) is { } member && member.SyncState == SyncState.Sync
+                ? c
+                : new CandidateVerdict(
+                    c.Node, false, 0,
+                    [
+                        .. c.Eligible ? [] : c.Reasons,
+                        $"Pacemaker does not have it as the synchronous standby: "
+                            + $"{view.Pacemaker?.Of(c.Node)?.Evidence ?? "nothing is known of it there"}"
+                    ]))
+            .ToArray();
         return [.. judged.Where(c => c.Eligible), .. judged.Where(c => !c.Eligible)];
     }
 
-    /// <summary>Of a standby whose agent, or whose primary's, says nothing, Pacemaker's word counts: one that is synchronous has received every commit. What it has to replay is not known.</summary>
+    /// <summary>
+    /// Of a standby whose agent, or whose primary's, says nothing, Pacemaker's word counts: one that is synchronous has received every
+    /// commit. What it has to replay is not known.
+    /// </summary>
     private static NodeObservation AsFarAsKnown(ClusterView view, NodeObservation node) => !IsUntold(view, node) ? node : node with
     {
         Postgres = node.Postgres ?? new PostgresStatus { Role = node.Node.Role, State = node.Node.State },
@@ -53,48 +70,73 @@ internal static class PacemakerFailoverChecks
     private static bool IsUntold(ClusterView view, NodeObservation node) => node.IsPgcm || view.Primary is { IsPgcm: true };
 
     /// <summary>Somebody has to read Pacemaker, and to be asked for the move.</summary>
-    private static PreflightCheck? NobodyOfOurs(ClusterView view) => view.Nodes.Any(n => n.IsPgcm) && view.Nodes.All(n => n.Postgres is null)
-        ? new("AgentOfOurs", CheckStatus.Failed,
-            $"the agents of {string.Join(", ", view.Nodes.Where(n => n.IsPgcm).Select(n => n.Name))} are pgsql-cluster-manager's, and none of PgCluster's answers: nobody tells what Pacemaker has",
-            "replace one: stop pgcm supervise on a node and start pgcluster supervise there; until then pgcm failover moves the primary", Reason.ForeignAgent)
-        : null;
+    private static PreflightCheck? NobodyOfOurs(ClusterView view) =>
+        view.Nodes.Any(n => n.IsPgcm) && view.Nodes.All(n => n.Postgres is null)
+            ? new("AgentOfOurs", CheckStatus.Failed,
+                $"the agents of {string.Join(", ", view.Nodes.Where(n => n.IsPgcm).Select(n => n.Name))} are pgsql-cluster-manager's, "
+                    + $"and none of PgCluster's answers: nobody tells what Pacemaker has",
+                "replace one: stop pgcm supervise on a node and start pgcluster supervise there; "
+                    + "until then pgcm failover moves the primary",
+                Reason.ForeignAgent)
+            : null;
 
     /// <summary>What pgsql-cluster-manager's agents do not say or do, of each.</summary>
-    private static IEnumerable<PreflightCheck> Pgcm(ClusterView view, NodeObservation primary) => view.Nodes.Where(n => n.IsPgcm).Select(n => new PreflightCheck(
-        "AgentOfOurs", CheckStatus.Warning,
-        n.Name == primary.Name
-            ? $"the agent of {n.Name}, the primary, is pgsql-cluster-manager's: no checkpoint is made ahead, and its server stays down after the move until PGSQL.lock is removed there by hand"
-            : $"the agent of {n.Name} is pgsql-cluster-manager's: what is known of its server is what others see in Pacemaker ({n.Node.Evidence})",
-        $"start pgcluster supervise on {n.Name} in place of pgcm supervise", Reason.ForeignAgent));
+    private static IEnumerable<PreflightCheck> Pgcm(ClusterView view, NodeObservation primary) =>
+        view.Nodes.Where(n => n.IsPgcm).Select(n => new PreflightCheck(
+            "AgentOfOurs", CheckStatus.Warning,
+            n.Name == primary.Name
+                ? $"the agent of {n.Name}, the primary, is pgsql-cluster-manager's: no checkpoint is made ahead, and its server stays down "
+                    + $"after the move until PGSQL.lock is removed there by hand"
+                : $"the agent of {n.Name} is pgsql-cluster-manager's: what is known of its server is what others see in Pacemaker "
+                    + $"({n.Node.Evidence})",
+            $"start pgcluster supervise on {n.Name} in place of pgcm supervise", Reason.ForeignAgent));
 
     /// <summary>What only an agent of ours could look at on the primary.</summary>
     private static IEnumerable<PreflightCheck> UnseenOnPrimary(NodeObservation primary, FailoverRequest request)
     {
         var why = $"nobody sees on {primary.Name}, whose agent is pgsql-cluster-manager's,";
-        yield return new("Slots", CheckStatus.Warning, $"{why} whether logical slots exist that would be lost", "SELECT * FROM pg_replication_slots there shows them");
-        yield return new("Archiver", CheckStatus.Warning, $"{why} whether WAL waits for archive_command, which the shutdown would wait for", "SELECT * FROM pg_stat_archiver there shows it");
+        yield return new(
+            "Slots", CheckStatus.Warning, $"{why} whether logical slots exist that would be lost",
+            "SELECT * FROM pg_replication_slots there shows them");
+        yield return new(
+            "Archiver", CheckStatus.Warning, $"{why} whether WAL waits for archive_command, which the shutdown would wait for",
+            "SELECT * FROM pg_stat_archiver there shows it");
         yield return request.BlockerPolicy == BlockerPolicy.Abort
-            ? new("PauseBlockers", CheckStatus.Failed, $"{why} whether transactions are open", "choose another -BlockerPolicy than Abort", Reason.ForeignAgent)
-            : new("PauseBlockers", CheckStatus.Warning, $"{why} whether transactions are open{(request.BlockerPolicy == BlockerPolicy.Terminate ? ", and none is terminated" : "")}: the pause waits for them", "SELECT * FROM pg_stat_activity there shows them");
+            ? new(
+                "PauseBlockers", CheckStatus.Failed, $"{why} whether transactions are open", "choose another -BlockerPolicy than Abort",
+                Reason.ForeignAgent)
+            : new(
+                "PauseBlockers", CheckStatus.Warning,
+                $"{why} whether transactions are open{(request.BlockerPolicy == BlockerPolicy.Terminate ? ", and none is terminated" : "")}"
+                    + $": the pause waits for them",
+                "SELECT * FROM pg_stat_activity there shows them");
     }
 
     private static IEnumerable<PreflightCheck> NoPrimary(ClusterView view)
     {
         var running = view.RunningPrimaries.Select(n => n.Name).ToArray();
         yield return running.Length > 1
-            ? new("OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} both run as a primary", "stop the one that Pacemaker does not have as the primary", Reason.SplitBrain)
+            ? new(
+                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} both run as a primary",
+                "stop the one that Pacemaker does not have as the primary", Reason.SplitBrain)
             : new("OnePrimary", CheckStatus.Failed, view.NoPrimaryEvidence,
-                "Pacemaker replaces a primary that is gone by itself: crm_mon -1 and Test-PgCluster say what keeps it from that", Reason.NoPrimary);
+                "Pacemaker replaces a primary that is gone by itself: crm_mon -1 and Test-PgCluster say what keeps it from that",
+                Reason.NoPrimary);
     }
 
-    private static IEnumerable<PreflightCheck> Checks(ClusterView view, FailoverRequest request, FailoverConfig options, NodeObservation primary, string? target)
+    private static IEnumerable<PreflightCheck> Checks(
+        ClusterView view, FailoverRequest request, FailoverConfig options, NodeObservation primary, string? target)
     {
-        yield return new("OnePrimary", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{primary.Name} is the primary on timeline {primary.Node.Timeline}"));
+        yield return new(
+            "OnePrimary", CheckStatus.Passed,
+            string.Create(CultureInfo.InvariantCulture, $"{primary.Name} is the primary on timeline {primary.Node.Timeline}"));
         yield return Believed(view, primary);
         if (view.Pacemaker is { } pacemaker)
         {
             yield return pacemaker.InMaintenance
-                ? new("NotInMaintenance", CheckStatus.Failed, "Pacemaker is in maintenance mode: it would move nothing", "Resume-PgCluster ends it, or crm_attribute where somebody else began it", Reason.PreflightFailed)
+                ? new(
+                    "NotInMaintenance", CheckStatus.Failed, "Pacemaker is in maintenance mode: it would move nothing",
+                    "Resume-PgCluster ends it, or crm_attribute where somebody else began it", Reason.PreflightFailed)
                 : new("NotInMaintenance", CheckStatus.Passed, "Pacemaker is not in maintenance mode");
             foreach (var check in PacemakerCheckup.Moves(pacemaker))
             {
@@ -104,7 +146,12 @@ internal static class PacemakerFailoverChecks
             foreach (var member in pacemaker.Members.Where(m => m.Name == target && m.Failures.Count > 0))
             {
                 yield return new("NoFailures", CheckStatus.Failed,
-                    $"{member.Name} has failed: " + string.Join(", ", member.Failures.Select(f => f.Value == int.MaxValue ? $"{f.Key} until Pacemaker gave up" : string.Create(CultureInfo.InvariantCulture, $"{f.Key} {f.Value} times"))) + $": {member.Evidence}",
+                    $"{member.Name} has failed: "
+                        + string.Join(", ", member.Failures.Select(
+                            f => f.Value == int.MaxValue
+                                ? $"{f.Key} until Pacemaker gave up"
+                                : string.Create(CultureInfo.InvariantCulture, $"{f.Key} {f.Value} times")))
+                        + $": {member.Evidence}",
                     $"see why, then crm_resource --cleanup --node {member.Name}", Reason.PreflightFailed);
             }
         }
@@ -122,7 +169,10 @@ internal static class PacemakerFailoverChecks
 
         foreach (var check in primary.IsPgcm
             ? UnseenOnPrimary(primary, request)
-            : [.. WhatStaysBehind.Checks(view, primary, target, request), ArchiveChecks.Archiver(primary, options), FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options)])
+            : [
+                .. WhatStaysBehind.Checks(view, primary, target, request), ArchiveChecks.Archiver(primary, options),
+                FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options)
+            ])
         {
             yield return check;
         }
@@ -131,9 +181,14 @@ internal static class PacemakerFailoverChecks
     private static PreflightCheck Believed(ClusterView view, NodeObservation primary) => view.Pacemaker switch
     {
         null => new("PacemakerAnswers", CheckStatus.Failed,
-            string.Join("; ", view.Nodes.Select(n => $"{n.Name}: {n.Pacemaker?.Error ?? n.Node.Evidence}")), "bring Pacemaker back first: it is what moves the primary", Reason.PacemakerUnavailable),
+            string.Join("; ", view.Nodes.Select(n => $"{n.Name}: {n.Pacemaker?.Error ?? n.Node.Evidence}")),
+            "bring Pacemaker back first: it is what moves the primary", Reason.PacemakerUnavailable),
         var pacemaker when pacemaker.Primary != primary.Name => new("PacemakerAgrees", CheckStatus.Failed,
-            $"Pacemaker has {pacemaker.Primary ?? "nobody"} as the primary, and {primary.Name} runs as one", "wait until it has looked again, or see crm_mon -1", Reason.PreflightFailed),
-        var pacemaker => new("PacemakerAgrees", CheckStatus.Passed, $"Pacemaker has {primary.Name} as the primary of {pacemaker.Resource} and {pacemaker.Synchronous ?? "nobody"} as its synchronous standby"),
+            $"Pacemaker has {pacemaker.Primary ?? "nobody"} as the primary, and {primary.Name} runs as one",
+            "wait until it has looked again, or see crm_mon -1", Reason.PreflightFailed),
+        var pacemaker => new(
+            "PacemakerAgrees", CheckStatus.Passed,
+            $"Pacemaker has {primary.Name} as the primary of {pacemaker.Resource} and {pacemaker.Synchronous ?? "nobody"} as its "
+                + $"synchronous standby"),
     };
 }

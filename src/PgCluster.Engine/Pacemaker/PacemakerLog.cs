@@ -26,7 +26,8 @@ internal static partial class PacemakerLog
     [LoggerMessage(9107, LogLevel.Information, "Done in Pacemaker: {Kind} {Target}, while {While} stands")]
     public static partial void Mirrored(ILogger logger, CleanupKind kind, string target, string @while);
 
-    [LoggerMessage(9108, LogLevel.Warning, "The lock file of an old primary was removed, and Pacemaker starts the server behind {Primary}: {Why}")]
+    [LoggerMessage(
+        9108, LogLevel.Warning, "The lock file of an old primary was removed, and Pacemaker starts the server behind {Primary}: {Why}")]
     public static partial void LockFileRemoved(ILogger logger, string primary, string why);
 
     [LoggerMessage(9109, LogLevel.Error, "The server needs a repair before it can be a standby of {Primary}: {Why}")]

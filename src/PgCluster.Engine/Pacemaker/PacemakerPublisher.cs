@@ -3,8 +3,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// Keeps the primary's address in the store as Pacemaker has it: a change is written at once, and a key that somebody deleted or changed by hand is written again. Every agent does this; each write requires
-/// that the key is as it was before Pacemaker was asked, so that an agent which was held up cannot write an old primary over a new one.
+/// Keeps the primary's address in the store as Pacemaker has it: a change is written at once, and a key that somebody deleted or changed by
+/// hand is written again. Every agent does this; each write requires that the key is as it was before Pacemaker was asked, so that an agent
+/// which was held up cannot write an old primary over a new one.
 /// </summary>
 internal sealed class PacemakerPublisher(PacemakerContext node)
 {
@@ -17,7 +18,8 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     /// <param name="own">The server of this node: as the primary it is published once it accepts writes, and not before.</param>
     public async Task ReconcileAsync(StoreEntry? before, PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
     {
-        if (look.Roles?.Primary is { } primary && (primary.Node.Name != node.Self.Name || own is { Role: NodeRole.Primary, State: NodeState.Running }))
+        if (look.Roles?.Primary is { } primary
+            && (primary.Node.Name != node.Self.Name || own is { Role: NodeRole.Primary, State: NodeState.Running }))
         {
             await WriteAsync(before, primary.Node, cancellationToken);
         }
@@ -54,7 +56,9 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         return (address, revision);
     }
 
-    /// <summary>The address that a node is published by: as the configuration has it, or, of a node that it does not name, as corosync does.</summary>
+    /// <summary>
+    /// The address that a node is published by: as the configuration has it, or, of a node that it does not name, as corosync does.
+    /// </summary>
     public async Task<string> AddressOfAsync(CibNode primary, CancellationToken cancellationToken) =>
         node.Config.Nodes.FirstOrDefault(n => n.Name == primary.Name) is { } known
             ? new PrimaryAddress(known.Host, known.Port).ToString()

@@ -6,19 +6,24 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// Brings a node's server back as a standby where that takes more than a start: what only it has is taken back, or it starts from a new copy. Pacemaker runs nothing on the node meanwhile, and starts the server at the end.
+/// Brings a node's server back as a standby where that takes more than a start: what only it has is taken back, or it starts from a new
+/// copy. Pacemaker runs nothing on the node meanwhile, and starts the server at the end.
 /// </summary>
 internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cleanups, OldPrimary oldPrimary)
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
     /// <summary>See <see cref="ICommonNodeAgent.RejoinAsync"/>.</summary>
-    public async Task<RejoinOutcome> RunAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    public async Task<RejoinOutcome> RunAsync(
+        OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         var roles = await node.RolesAsync(cancellationToken);
         if (roles.Primary?.Node.Name != upstream.Name)
         {
-            throw new PgClusterException(Reason.PlanStale, $"Pacemaker has {roles.Primary?.Node.Name ?? "nobody"} as the primary by now") { Target = node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"Pacemaker has {roles.Primary?.Node.Name ?? "nobody"} as the primary by now")
+            {
+                Target = node.Self.Name
+            };
         }
 
         var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
@@ -52,7 +57,8 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     }
 
     private async Task<RejoinOutcome> ComeBackAsync(
-        RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
+        RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, PendingCleanup standby,
+        CancellationToken cancellationToken)
     {
         if (plan.Method == RejoinMethod.Rewind && await RewindAsync(plan, upstream, mayClone, resource, cancellationToken) is { } rewound)
         {
@@ -60,14 +66,17 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
             return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
         }
 
-        var cloned = await node.Server.StandbySource.CloneAsync(upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken);
+        var cloned = await node.Server.StandbySource.CloneAsync(
+            upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 
     /// <summary>Null when it did not help, and a new copy may.</summary>
-    private async Task<RejoinResult?> RewindAsync(RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, CancellationToken cancellationToken)
+    private async Task<RejoinResult?> RewindAsync(
+        RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, CancellationToken cancellationToken)
     {
-        // The resource agent removes its own where a server was the last of its partition, and would start what is half rewound when this agent dies.
+        // The resource agent removes its own where a server was the last of its partition, and would start what is half rewound when this
+        // agent dies.
         node.Pacemaker.MakeLockFile(resource.TemporaryDirectory);
         try
         {
@@ -94,11 +103,15 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         if (seen.InMaintenance || seen.Of(node.Self.Name) is { InStandby: true })
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"Pacemaker would not start the server of {node.Self.Name} by now: {(seen.InMaintenance ? "it is in maintenance mode" : "the node is in standby")}") { Target = node.Self.Name };
+                Reason.PlanStale,
+                $"Pacemaker would not start the server of {node.Self.Name} by now: "
+                    + $"{(seen.InMaintenance ? "it is in maintenance mode" : "the node is in standby")}") { Target = node.Self.Name };
         }
     }
 
-    /// <summary>Until Pacemaker has done its part. A server that is on its way may take as long as it needs, unless Pacemaker says that it failed.</summary>
+    /// <summary>
+    /// Until Pacemaker has done its part. A server that is on its way may take as long as it needs, unless Pacemaker says that it failed.
+    /// </summary>
     /// <param name="action">What Pacemaker has to do, as it calls that itself.</param>
     /// <param name="isSo">Whether it has.</param>
     private async Task WaitAsync(string action, Func<PostgresStatus, bool> isSo, CancellationToken cancellationToken)
@@ -115,7 +128,11 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
                 {
                     throw new PgClusterException(Reason.StepTimeout, string.Create(
                         CultureInfo.InvariantCulture,
-                        $"Pacemaker did not {action} the server of {node.Self.Name} within {patience.TotalSeconds:0.###} s: {seen.Error ?? (seen.InMaintenance ? "it is in maintenance mode" : member?.Evidence)}")) { Target = node.Self.Name };
+                        $"Pacemaker did not {action} the server of {node.Self.Name} within {patience.TotalSeconds:0.###} s: "
+                            + $"{seen.Error ?? (seen.InMaintenance ? "it is in maintenance mode" : member?.Evidence)}"))
+                    {
+                        Target = node.Self.Name
+                    };
                 }
 
                 began = node.Time.GetTimestamp();

@@ -19,7 +19,9 @@ internal sealed record PacemakerServer
     /// <summary>How it takes part in synchronous replication.</summary>
     public required SyncState SyncState { get; init; }
 
-    /// <summary>How often it failed, by what it did (<c>start</c>, <c>monitor</c>); <see cref="int.MaxValue"/> when Pacemaker gave up.</summary>
+    /// <summary>
+    /// How often it failed, by what it did (<c>start</c>, <c>monitor</c>); <see cref="int.MaxValue"/> when Pacemaker gave up.
+    /// </summary>
     public required IReadOnlyDictionary<string, int> Failures { get; init; }
 
     /// <summary>What this is judged by, in the words of the resource agent.</summary>
@@ -49,7 +51,9 @@ internal sealed record PacemakerServer
             State = state,
             SyncState = sync,
             Failures = failures,
-            Evidence = node.IsOnline ? $"{(status.Length > 0 ? status : "no status")}, {(data.Length > 0 ? data : "no data-status")}{why}" : "its node is offline",
+            Evidence = node.IsOnline
+                ? $"{(status.Length > 0 ? status : "no status")}, {(data.Length > 0 ? data : "no data-status")}{why}"
+                : "its node is offline",
         };
     }
 

@@ -10,7 +10,8 @@ namespace PgCluster.Engine.Pacemaker;
 internal sealed record PacemakerSnapshot(PacemakerRoles? Roles, PacemakerReport Report, PgClusterException? Error = null)
 {
     /// <summary>Looks. What keeps it from an answer is in the report.</summary>
-    public static async Task<PacemakerSnapshot> TakeAsync(IPacemaker pacemaker, PacemakerConfig options, CancellationToken cancellationToken)
+    public static async Task<PacemakerSnapshot> TakeAsync(
+        IPacemaker pacemaker, PacemakerConfig options, CancellationToken cancellationToken)
     {
         Cib cib;
         try
@@ -22,7 +23,13 @@ internal sealed record PacemakerSnapshot(PacemakerRoles? Roles, PacemakerReport 
             return new PacemakerSnapshot(null, new PacemakerReport { Error = e.Message }, e);
         }
 
-        var report = new PacemakerReport { HasQuorum = cib.HasQuorum, InMaintenance = cib.InMaintenance, Fences = cib.Fences, QuorumPolicy = cib.QuorumPolicy };
+        var report = new PacemakerReport
+        {
+            HasQuorum = cib.HasQuorum,
+            InMaintenance = cib.InMaintenance,
+            Fences = cib.Fences,
+            QuorumPolicy = cib.QuorumPolicy
+        };
         try
         {
             var roles = PacemakerRoles.Of(cib, options);
@@ -34,7 +41,11 @@ internal sealed record PacemakerSnapshot(PacemakerRoles? Roles, PacemakerReport 
                 Primary = roles.Primary?.Node.Name,
                 IsSynchronous = roles.Resource.IsSynchronous,
                 Synchronous = roles.Synchronous?.Node.Name,
-                Members = [.. roles.Servers.Select(s => new PacemakerMember(s.Node.Name, s.Node.IsOnline, s.Node.InStandby, s.Role, s.SyncState, s.Failures, s.Evidence) { State = s.State })],
+                Members =
+                [
+                    .. roles.Servers.Select(s => new PacemakerMember(
+                        s.Node.Name, s.Node.IsOnline, s.Node.InStandby, s.Role, s.SyncState, s.Failures, s.Evidence) { State = s.State })
+                ],
                 Moves = [.. moves[true].Select(m => m.Id)],
                 OtherMoves = [.. moves[false]],
                 LockFile = pacemaker.HasLockFile(roles.Resource.TemporaryDirectory),

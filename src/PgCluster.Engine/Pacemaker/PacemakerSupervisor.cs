@@ -7,8 +7,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// The agent of one node, manager pacemaker: Pacemaker decides who is the primary, and starts, stops and promotes servers. This publishes what it decides, keeps Pacemaker as the store asks for it, and has an old
-/// primary started again where that is safe.
+/// The agent of one node, manager pacemaker: Pacemaker decides who is the primary, and starts, stops and promotes servers. This publishes
+/// what it decides, keeps Pacemaker as the store asks for it, and has an old primary started again where that is safe.
 /// </summary>
 internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 {
@@ -21,7 +21,8 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 
     /// <summary>Makes the agent of <paramref name="self"/>; <paramref name="servers"/> asks the servers of other nodes.</summary>
     public PacemakerSupervisor(
-        NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store, TimeProvider time, ILogger<PacemakerSupervisor> logger, string version, string machine)
+        NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store,
+        TimeProvider time, ILogger<PacemakerSupervisor> logger, string version, string machine)
     {
         _node = new PacemakerContext(self, config, server, servers, pacemaker, store, time, logger, version, machine);
         _publisher = new PacemakerPublisher(_node);
@@ -70,12 +71,14 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         await _publisher.ReconcileAsync(before, look, own, cancellationToken);
         await _node.Report.PutAsync(_node.Describe(own), cancellationToken);
 
-        var state = await _node.UpdateSuspensionsAsync(await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken), cancellationToken);
+        var state = await _node.UpdateSuspensionsAsync(
+            await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken), cancellationToken);
         await _cleanups.ReconcileAsync(look, state.IsSuspended, cancellationToken);
         await _oldPrimary.ReconcileAsync(look, own, cancellationToken);
         if (own is { Role: NodeRole.Primary, State: NodeState.Running })
         {
-            await _redirects.ReconcileAsync(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken) is not null, cancellationToken);
+            await _redirects.ReconcileAsync(
+                await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken) is not null, cancellationToken);
         }
 
         // A repair that has not seen the end of its start leaves the old data directory.

@@ -5,8 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// Keeps Pacemaker as the store says: in maintenance mode while the cluster is suspended, no node in standby that is back in service, no constraint of a failover that does not run. Every agent does this, and what an
-/// administrator has set without us is left alone.
+/// Keeps Pacemaker as the store says: in maintenance mode while the cluster is suspended, no node in standby that is back in service, no
+/// constraint of a failover that does not run. Every agent does this, and what an administrator has set without us is left alone.
 /// </summary>
 internal sealed class PendingCleanups(PacemakerContext node)
 {
@@ -26,7 +26,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
         }
 
         // Looked at again: the first look may be older than maintenance that somebody else began, and than the suspension.
-        if (isSuspended && !look.Report.InMaintenance && await node.LookAsync(cancellationToken) is { Roles: not null, Report.InMaintenance: false })
+        if (isSuspended && !look.Report.InMaintenance
+            && await node.LookAsync(cancellationToken) is { Roles: not null, Report.InMaintenance: false })
         {
             await DoAsync(new PendingCleanup(CleanupKind.Maintenance, "", StoreKeys.Suspended, 0), cancellationToken);
         }
@@ -38,8 +39,11 @@ internal sealed class PendingCleanups(PacemakerContext node)
     }
 
     /// <summary>Changes something in Pacemaker, and writes down before that it has to be taken back.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>: the key that it was to be done for is gone; nothing was done, or it was taken back.</exception>
-    public Task DoAsync(PendingCleanup cleanup, CancellationToken cancellationToken) => DoAsync(cleanup, ct => SetAsync(cleanup, true, ct), cancellationToken);
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.LockLost"/>: the key that it was to be done for is gone; nothing was done, or it was taken back.
+    /// </exception>
+    public Task DoAsync(PendingCleanup cleanup, CancellationToken cancellationToken) =>
+        DoAsync(cleanup, ct => SetAsync(cleanup, true, ct), cancellationToken);
 
     /// <summary>As <see cref="DoAsync(PendingCleanup, CancellationToken)"/>, for a change that takes more than its cleanup says.</summary>
     public async Task DoAsync(PendingCleanup cleanup, Func<CancellationToken, Task> change, CancellationToken cancellationToken)
@@ -48,7 +52,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
         var commit = entry is null || (cleanup.Revision != 0 && entry.CreateRevision != cleanup.Revision)
             ? new StoreCommit(false, 0)
             : await node.Store.CommitAsync(
-                [new StoreCondition.CreateRevisionIs(cleanup.While, entry.CreateRevision)], [new StoreOperation.Put(cleanup.Key, cleanup.ToJson())], cancellationToken);
+                [new StoreCondition.CreateRevisionIs(cleanup.While, entry.CreateRevision)],
+                [new StoreOperation.Put(cleanup.Key, cleanup.ToJson())], cancellationToken);
         if (!commit.Succeeded)
         {
             throw Gone(cleanup);
@@ -57,7 +62,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
         var changing = change(cancellationToken);
         await changing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // An agent that stood still meanwhile changes Pacemaker after the others have taken that back, and nobody would know of it. Whoever asked may have given up by now.
+        // An agent that stood still meanwhile changes Pacemaker after the others have taken that back, and nobody would know of it. Whoever
+        // asked may have given up by now.
         using var budget = new CancellationTokenSource(node.Config.Pacemaker.CommandTimeout + node.Config.Etcd.Timeout, node.Time);
         var record = PendingCleanup.FromJson((await node.Store.GetAsync(cleanup.Key, budget.Token))?.Value);
         if (record is null || (record == cleanup && await IsDueAsync(cleanup, budget.Token)))
@@ -78,7 +84,10 @@ internal sealed class PendingCleanups(PacemakerContext node)
         await node.Store.DeleteAsync(cleanup.Key, cancellationToken);
     }
 
-    /// <summary>One agent at a time, by a list read after the others were done: one that came late would take back what an administrator has set since.</summary>
+    /// <summary>
+    /// One agent at a time, by a list read after the others were done: one that came late would take back what an administrator has set
+    /// since.
+    /// </summary>
     private async Task TakeBackDueAsync(CancellationToken cancellationToken)
     {
         if (await node.Store.GetLockAsync(Lock, cancellationToken) is not null)
@@ -89,7 +98,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
         IStoreLock held;
         try
         {
-            held = await node.Store.AcquireLockAsync(Lock, new LockHolder(node.Self.Name, "what is owed to Pacemaker"), node.Config.Agent.StateTtl, Patience, cancellationToken);
+            held = await node.Store.AcquireLockAsync(
+                Lock, new LockHolder(node.Self.Name, "what is owed to Pacemaker"), node.Config.Agent.StateTtl, Patience, cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.LockHeld)
         {
@@ -127,7 +137,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
         return entry is null || (cleanup.Revision != 0 && entry.CreateRevision != cleanup.Revision);
     }
 
-    private PgClusterException Gone(PendingCleanup cleanup) => new(Reason.LockLost, $"{cleanup.While}, for which Pacemaker was to be changed, is gone") { Target = node.Self.Name };
+    private PgClusterException Gone(PendingCleanup cleanup) =>
+        new(Reason.LockLost, $"{cleanup.While}, for which Pacemaker was to be changed, is gone") { Target = node.Self.Name };
 
     /// <summary>Does it or takes it back; a move, which takes a target, is only taken back.</summary>
     private Task SetAsync(PendingCleanup cleanup, bool on, CancellationToken cancellationToken) => cleanup.Kind switch
@@ -139,7 +150,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
 }
 
 /// <summary>
-/// Something that was changed in Pacemaker on behalf of somebody, and is taken back as soon as the key it was done for is gone from the store: by whoever did it, or, when that is gone too, by any agent.
+/// Something that was changed in Pacemaker on behalf of somebody, and is taken back as soon as the key it was done for is gone from the
+/// store: by whoever did it, or, when that is gone too, by any agent.
 /// </summary>
 /// <param name="Kind">What was changed.</param>
 /// <param name="Target">The group that was moved, or the node that was put in standby; empty for maintenance.</param>

@@ -3,8 +3,8 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>
-/// A cluster some of whose nodes have pgsql-cluster-manager's agent yet, which says nothing of its server. Pure. What is known of such a node is what an agent of ours sees of it in Pacemaker, and the primary's server of
-/// the standbys that stream from it.
+/// A cluster some of whose nodes have pgsql-cluster-manager's agent yet, which says nothing of its server. Pure. What is known of such a
+/// node is what an agent of ours sees of it in Pacemaker, and the primary's server of the standbys that stream from it.
 /// </summary>
 internal static class PgcmNodes
 {
@@ -27,7 +27,9 @@ internal static class PgcmNodes
     {
         if (seer?.Pacemaker?.Of(node.Name) is not { } member)
         {
-            var unseen = seer is null ? "no agent of PgCluster's sees a Pacemaker with quorum" : $"the Pacemaker of {seer.Name} does not have this node";
+            var unseen = seer is null
+                ? "no agent of PgCluster's sees a Pacemaker with quorum"
+                : $"the Pacemaker of {seer.Name} does not have this node";
             return node with { Node = node.Node with { State = NodeState.Unknown, Evidence = $"pgsql-cluster-manager's agent; {unseen}" } };
         }
 
@@ -46,18 +48,22 @@ internal static class PgcmNodes
                 Timeline = streams || member.Role == NodeRole.Primary ? writer?.Timeline ?? TimelineOf(nodes) : 0,
                 LagBytes = writer?.Lsn is { } written ? peer?.ReplayLsn?.BytesBehind(written) : null,
                 Upstream = streams ? seer.Pacemaker!.Primary : null,
-                Evidence = $"pgsql-cluster-manager's agent; as {seer.Name} sees it in Pacemaker: {member.Evidence}{(lost ? $"; it does not stream from {seer.Name}" : "")}",
+                Evidence =
+                    $"pgsql-cluster-manager's agent; as {seer.Name} sees it in Pacemaker: "
+                        + $"{member.Evidence}{(lost ? $"; it does not stream from {seer.Name}" : "")}",
             },
         };
     }
 
     /// <summary>How a standby takes part in synchronous replication its primary says; where that has no agent of ours, Pacemaker.</summary>
     private static NodeObservation Ours(NodeObservation node, NodeObservation? seer, HashSet<string> theirs) =>
-        seer?.Pacemaker is { Primary: { } primary } seen && theirs.Contains(primary) && node.Node is { Role: NodeRole.Standby, State: NodeState.Running } && seen.Of(node.Name) is { } member
+        seer?.Pacemaker is { Primary: { } primary } seen && theirs.Contains(primary)
+            && node.Node is { Role: NodeRole.Standby, State: NodeState.Running } && seen.Of(node.Name) is { } member
             ? node with { Node = node.Node with { SyncState = member.SyncState } }
             : node;
 
     /// <summary>A standby that streams is on its primary's.</summary>
     private static int TimelineOf(IReadOnlyList<NodeObservation> nodes) =>
-        nodes.Where(n => n.Postgres is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
+        nodes.Where(n => n.Postgres is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Node.Timeline).DefaultIfEmpty()
+            .Max();
 }

@@ -4,10 +4,10 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// Holds the pauses of one pooler as leases. Each ends by itself: at its expiry, measured from the receipt of its request; when it could not be
-/// reached; when its caller went away while it was being reached; when this process ends. Whatever ends it, the resume is
-/// tried until it works, for as long as the process lives: nobody may be left waiting.
-/// One long file on purpose: every way into and out of a pause changes the same hold under the same lock, and can only be checked against the others.
+/// Holds the pauses of one pooler as leases. Each ends by itself: at its expiry, measured from the receipt of its request; when it could
+/// not be reached; when its caller went away while it was being reached; when this process ends. Whatever ends it, the resume is tried
+/// until it works, for as long as the process lives: nobody may be left waiting. One long file on purpose: every way into and out of a
+/// pause changes the same hold under the same lock, and can only be checked against the others.
 /// </summary>
 /// <param name="pooler">The pooler's name, for leases and messages.</param>
 /// <param name="console">Its console; the caller disposes it, after this keeper.</param>
@@ -41,7 +41,10 @@ internal sealed class PauseLeases(
     private bool _isGivenAway;
     private bool _disposed;
 
-    /// <summary>Called when clients begin to wait and when they are served again; on no particular thread, and never awaited: a pause waits for nobody.</summary>
+    /// <summary>
+    /// Called when clients begin to wait and when they are served again; on no particular thread, and never awaited: a pause waits for
+    /// nobody.
+    /// </summary>
     public Action? Changed { get; set; }
 
     /// <summary>What is held now.</summary>
@@ -65,14 +68,16 @@ internal sealed class PauseLeases(
     /// <param name="expiry">After this time from now it is resumed whatever happens. More than zero.</param>
     /// <param name="cancellationToken">The caller: when it is gone before the pause is reached, the pause is lifted.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PauseTimeout"/>; <see cref="Reason.LockHeld"/>, naming the holder of another pause; <see cref="Reason.PoolerUnreachable"/>;
-    /// <see cref="Reason.Cancelled"/> when a resume or the expiry came first; <see cref="Reason.InvalidArgument"/>. Nothing is left paused.
+    /// <see cref="Reason.PauseTimeout"/>; <see cref="Reason.LockHeld"/>, naming the holder of another pause;
+    /// <see cref="Reason.PoolerUnreachable"/>; <see cref="Reason.Cancelled"/> when a resume or the expiry came first;
+    /// <see cref="Reason.InvalidArgument"/>. Nothing is left paused.
     /// </exception>
     public Task<PauseLease> PauseAsync(string id, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken)
     {
         if (expiry <= TimeSpan.Zero)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"A pause of {pooler} needs an expiry of more than zero, not {expiry}.") { Target = pooler };
+            throw new PgClusterException(
+                Reason.InvalidArgument, $"A pause of {pooler} needs an expiry of more than zero, not {expiry}.") { Target = pooler };
         }
 
         return PauseCoreAsync(id, holder, timeout, expiry, cancellationToken);
@@ -84,7 +89,9 @@ internal sealed class PauseLeases(
     /// </summary>
     /// <param name="id">The pause's id; null ends whatever there is, a pause that somebody else made on the pooler itself included.</param>
     /// <param name="cancellationToken">Ends the wait, not the resume.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/> when the pause is another's; <see cref="Reason.PoolerUnreachable"/>.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.LockHeld"/> when the pause is another's; <see cref="Reason.PoolerUnreachable"/>.
+    /// </exception>
     public async Task<bool> ResumeAsync(string? id, CancellationToken cancellationToken)
     {
         Ending? ending = null;
@@ -116,7 +123,8 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// As <see cref="ResumeAsync"/>, for good: a pause of this id is refused from now on. A request of it may be on its way still, and nobody would end that one.
+    /// As <see cref="ResumeAsync"/>, for good: a pause of this id is refused from now on. A request of it may be on its way still, and
+    /// nobody would end that one.
     /// </summary>
     public Task<bool> FinishAsync(string id, CancellationToken cancellationToken)
     {
@@ -136,7 +144,10 @@ internal sealed class PauseLeases(
         return ResumeAsync(id, cancellationToken);
     }
 
-    /// <summary>Drops all connections of these databases, clients included. False, and nothing is done, while there is a pause: its clients have been waiting for its end.</summary>
+    /// <summary>
+    /// Drops all connections of these databases, clients included. False, and nothing is done, while there is a pause: its clients have
+    /// been waiting for its end.
+    /// </summary>
     public Task<bool> KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken) => CommandAsync(
         async token =>
         {
@@ -181,8 +192,8 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// At the start of a process: resumes what a killed predecessor left paused, trying until the pooler answers. Does nothing once this keeper holds a
-    /// pause, whose end resumes everything.
+    /// At the start of a process: resumes what a killed predecessor left paused, trying until the pooler answers. Does nothing once this
+    /// keeper holds a pause, whose end resumes everything.
     /// </summary>
     public async Task RecoverAsync(CancellationToken cancellationToken)
     {
@@ -231,8 +242,8 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// For another process that goes on with this pooler: waits until a pause that was begun is reached or over, and says what is held. From here on this keeper tells the pooler nothing, not even when a pause expires;
-    /// requests wait for <see cref="TakeBack"/>.
+    /// For another process that goes on with this pooler: waits until a pause that was begun is reached or over, and says what is held.
+    /// From here on this keeper tells the pooler nothing, not even when a pause expires; requests wait for <see cref="TakeBack"/>.
     /// </summary>
     public async Task<KeptPause> GiveAwayAsync(CancellationToken cancellationToken)
     {
@@ -258,7 +269,10 @@ internal sealed class PauseLeases(
         }
     }
 
-    /// <summary>The other process did not come to it: this keeper, if it was given away, goes on as before. A pause that has expired meanwhile ends now.</summary>
+    /// <summary>
+    /// The other process did not come to it: this keeper, if it was given away, goes on as before. A pause that has expired meanwhile ends
+    /// now.
+    /// </summary>
     public void TakeBack()
     {
         lock (_sync)
@@ -350,7 +364,8 @@ internal sealed class PauseLeases(
         if (string.IsNullOrEmpty(id) || timeout < TimeSpan.Zero || timeout > Longest || expiry > Longest)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, $"A pause of {pooler} needs an id, and a timeout and an expiry from 0 to {Longest}; got {timeout} and {expiry}.")
+                Reason.InvalidArgument,
+                $"A pause of {pooler} needs an id, and a timeout and an expiry from 0 to {Longest}; got {timeout} and {expiry}.")
             {
                 Target = pooler,
             };
@@ -418,7 +433,8 @@ internal sealed class PauseLeases(
             : await ReachAsync(hold, holder, timeout, either.Token, cancellationToken);
     }
 
-    private async Task<PauseLease> ReachAsync(Hold hold, string holder, TimeSpan timeout, CancellationToken bounded, CancellationToken caller)
+    private async Task<PauseLease> ReachAsync(
+        Hold hold, string holder, TimeSpan timeout, CancellationToken bounded, CancellationToken caller)
     {
         Exception failure;
         Ending ending;
@@ -473,7 +489,8 @@ internal sealed class PauseLeases(
         caller.ThrowIfCancellationRequested();
         if (abortedBefore)
         {
-            throw new PgClusterException(Reason.Cancelled, $"The pause of {pooler} was ended before it was reached: {ending.Cause}.", failure) { Target = pooler };
+            throw new PgClusterException(
+                Reason.Cancelled, $"The pause of {pooler} was ended before it was reached: {ending.Cause}.", failure) { Target = pooler };
         }
 
         if (bounded.IsCancellationRequested || failure is PgClusterException { Reason: Reason.PauseTimeout } or OperationCanceledException)
@@ -482,7 +499,8 @@ internal sealed class PauseLeases(
         }
 
         throw failure as PgClusterException
-            ?? new PgClusterException(Reason.PoolerUnreachable, $"Pooler {pooler} could not be paused: {failure.Message}", failure) { Target = pooler };
+            ?? new PgClusterException(
+                Reason.PoolerUnreachable, $"Pooler {pooler} could not be paused: {failure.Message}", failure) { Target = pooler };
     }
 
     /// <summary>Sets the expiry of the hold's newest request; the ones before it become stale. Needs the lock.</summary>
@@ -551,7 +569,8 @@ internal sealed class PauseLeases(
             }
             catch (OperationCanceledException) when (_givenUp.IsCancellationRequested)
             {
-                ending.Attempted(new PgClusterException(Reason.PoolerUnreachable, $"Pooler {pooler} may stay paused: its keeper has ended.") { Target = pooler });
+                ending.Attempted(new PgClusterException(
+                    Reason.PoolerUnreachable, $"Pooler {pooler} may stay paused: its keeper has ended.") { Target = pooler });
                 return;
             }
             catch (Exception exception)
@@ -564,7 +583,9 @@ internal sealed class PauseLeases(
 
                 PoolingLog.ResumeFailed(logger, pooler, hold.Lease.Id, ending.Cause, delay, exception.Message);
                 ending.Attempted(exception as PgClusterException
-                    ?? new PgClusterException(Reason.PoolerUnreachable, $"Pooler {pooler} could not be resumed: {exception.Message}", exception) { Target = pooler });
+                    ?? new PgClusterException(
+                        Reason.PoolerUnreachable, $"Pooler {pooler} could not be resumed: {exception.Message}",
+                        exception) { Target = pooler });
             }
 
             await Task.Delay(delay, timeProvider, _givenUp.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -617,10 +638,16 @@ internal sealed class PauseLeases(
     }
 
     private PgClusterException HeldByAnother(Hold hold) =>
-        new(Reason.LockHeld, $"Pooler {pooler} is paused for {hold.Lease.Holder} under another lease until {hold.Lease.ExpiresAt:O}.") { Target = pooler };
+        new(Reason.LockHeld, $"Pooler {pooler} is paused for {hold.Lease.Holder} under another lease until {hold.Lease.ExpiresAt:O}.")
+        {
+            Target = pooler
+        };
 
     private PgClusterException TimedOut(TimeSpan timeout, string cause, Exception inner) =>
-        new(Reason.PauseTimeout, $"exceeded pause timeout of {timeout.TotalSeconds:0.###} s for pooler {pooler}: {cause}", inner) { Target = pooler };
+        new(Reason.PauseTimeout, $"exceeded pause timeout of {timeout.TotalSeconds:0.###} s for pooler {pooler}: {cause}", inner)
+        {
+            Target = pooler
+        };
 
     private sealed class Hold : IDisposable
     {

@@ -6,12 +6,13 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// Keeps one pooler pointed to where the store says, the primary as a rule: renders its configuration, reloads it, and confirms what it says afterwards,
-/// because PgBouncer before 1.25 answers a RELOAD of a broken file as it does a good one. What fails is tried again for ever; a newer value takes the place of an
-/// older one at once. Keys that are gone or unreadable change nothing: the old state stays.
+/// Keeps one pooler pointed to where the store says, the primary as a rule: renders its configuration, reloads it, and confirms what it
+/// says afterwards, because PgBouncer before 1.25 answers a RELOAD of a broken file as it does a good one. What fails is tried again for
+/// ever; a newer value takes the place of an older one at once. Keys that are gone or unreadable change nothing: the old state stays.
 /// </summary>
 internal sealed class PoolerFollower(
-    string pooler, IPoolerConsole console, IPoolerConfig config, PoolerFollowerOptions options, TimeProvider timeProvider, ILogger<PoolerFollower> logger)
+    string pooler, IPoolerConsole console, IPoolerConfig config, PoolerFollowerOptions options, TimeProvider timeProvider,
+    ILogger<PoolerFollower> logger)
 {
     // What every server has and tools connect to: it goes along.
     private const string MaintenanceDatabase = "postgres";
@@ -40,7 +41,8 @@ internal sealed class PoolerFollower(
     }
 
     /// <summary>
-    /// Follows until the token ends, or until the values end and the last one is applied. An exception of <paramref name="values"/> comes out.
+    /// Follows until the token ends, or until the values end and the last one is applied. An exception of <paramref name="values"/> comes
+    /// out.
     /// </summary>
     /// <param name="values">What the store says, newest last: see <see cref="KeyedValueOperators.AsWantedTargets"/>.</param>
     /// <param name="cancellationToken">Ends it; that is no error.</param>
@@ -70,7 +72,8 @@ internal sealed class PoolerFollower(
         }
     }
 
-    private static async Task PumpAsync(IAsyncEnumerable<WantedTarget> values, ChannelWriter<WantedTarget> newest, CancellationToken cancellationToken)
+    private static async Task PumpAsync(
+        IAsyncEnumerable<WantedTarget> values, ChannelWriter<WantedTarget> newest, CancellationToken cancellationToken)
     {
         try
         {
@@ -91,7 +94,8 @@ internal sealed class PoolerFollower(
         }
     }
 
-    private async Task ApplyUntilDoneOrNewerAsync(WantedTarget wanted, ChannelReader<WantedTarget> newest, CancellationToken cancellationToken)
+    private async Task ApplyUntilDoneOrNewerAsync(
+        WantedTarget wanted, ChannelReader<WantedTarget> newest, CancellationToken cancellationToken)
     {
         Change(state => state with { SeenRevision = wanted.Revision, LastError = wanted.Problem });
         if (wanted.Target is not { } target)
@@ -163,7 +167,9 @@ internal sealed class PoolerFollower(
                     break;
                 }
 
-                doing = $"waiting for it to show the new address after RELOAD: still {strays}; its log says what is wrong with its configuration, and a database that is to lead elsewhere needs a PgBouncer of its own";
+                doing =
+                    $"waiting for it to show the new address after RELOAD: still {strays}; its log says what is wrong with its "
+                        + $"configuration, and a database that is to lead elsewhere needs a PgBouncer of its own";
                 await Task.Delay(options.ConfirmInterval, timeProvider, budget.Token);
             }
 
@@ -177,7 +183,9 @@ internal sealed class PoolerFollower(
                 Revision = wanted.Revision,
                 AppliedAt = timeProvider.GetUtcNow(),
                 LastError = null,
-                Complaint = complaint is null ? null : $"PgBouncer has read its configuration in part only ({complaint}); its log has the line",
+                Complaint = complaint is null
+                    ? null
+                    : $"PgBouncer has read its configuration in part only ({complaint}); its log has the line",
                 Rehearsed = wanted.Announced?.RunId,
                 Objection = objection,
             });
@@ -213,7 +221,8 @@ internal sealed class PoolerFollower(
     }
 
     /// <summary>Why an announced redirect could not be followed, found out before anybody depends on it; null when it could.</summary>
-    private async Task<string?> RehearseAsync(Redirect announced, IReadOnlyList<PoolerDatabase> databases, CancellationToken cancellationToken)
+    private async Task<string?> RehearseAsync(
+        Redirect announced, IReadOnlyList<PoolerDatabase> databases, CancellationToken cancellationToken)
     {
         // A pooler leads to one server: the clients of another application would find themselves where their database is not.
         var others = databases
@@ -280,7 +289,9 @@ internal sealed record PoolerFollowerState
     /// <summary>Why that redirect could not be followed; null when it could.</summary>
     public string? Objection { get; init; }
 
-    /// <summary>What PgBouncer says of a configuration that it has not read to its end, though it leads where it should; null for nothing.</summary>
+    /// <summary>
+    /// What PgBouncer says of a configuration that it has not read to its end, though it leads where it should; null for nothing.
+    /// </summary>
     public string? Complaint { get; init; }
 
     /// <summary>Why the newest revision is not applied; null when it is, or is on its way.</summary>

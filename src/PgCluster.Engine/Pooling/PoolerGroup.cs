@@ -24,19 +24,25 @@ internal sealed class PoolerGroup
     public static PoolerGroup None(IClusterPeers peers) => new(peers, new Dictionary<string, string>());
 
     /// <summary>Those of the configuration and those that registered themselves, whose word counts.</summary>
-    public static async Task<PoolerGroup> FindAsync(IClusterStore store, IClusterPeers peers, ClusterConfig config, CancellationToken cancellationToken)
+    public static async Task<PoolerGroup> FindAsync(
+        IClusterStore store, IClusterPeers peers, ClusterConfig config, CancellationToken cancellationToken)
     {
         var registered = await store.ListAsync(StoreKeys.Poolers, cancellationToken);
         return new PoolerGroup(peers, config.Poolers.Select(p => (p.Name, Keeper: p.Keeper.ToString()))
-            .Concat(registered.Entries.Select(e => PoolerRegistration.FromJson(e.Value)).OfType<PoolerInfo>().Select(p => (p.Name, p.Keeper)))
+            .Concat(
+                registered.Entries.Select(e => PoolerRegistration.FromJson(e.Value)).OfType<PoolerInfo>().Select(p => (p.Name, p.Keeper)))
             .GroupBy(p => p.Name, StringComparer.Ordinal).ToDictionary(g => g.Key, g => g.Last().Keeper, StringComparer.Ordinal));
     }
 
     /// <summary>The keeper of one.</summary>
-    public IPoolerAgent Keeper(string pooler) => _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
-        Reason.PoolerNotFound, $"no pooler is named {pooler}") { Target = pooler });
+    public IPoolerAgent Keeper(string pooler) =>
+        _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
+            Reason.PoolerNotFound, $"no pooler is named {pooler}") { Target = pooler });
 
-    /// <summary>Has their keepers open what a pause needs, so that no pooler's clients wait for that at another one. False when one could not: its pause will say why.</summary>
+    /// <summary>
+    /// Has their keepers open what a pause needs, so that no pooler's clients wait for that at another one. False when one could not: its
+    /// pause will say why.
+    /// </summary>
     public async Task<bool> PreparePauseAsync(IEnumerable<string> poolers, CancellationToken cancellationToken)
     {
         var all = Task.WhenAll(poolers.Select(async name => await Keeper(name).PreparePauseAsync(cancellationToken)));
@@ -45,8 +51,10 @@ internal sealed class PoolerGroup
     }
 
     /// <summary>Pauses them under leases of that id, within the budgets of a failover.</summary>
-    public Task PauseAsync(IReadOnlyCollection<string> poolers, string leaseId, string holder, FailoverConfig options, CancellationToken cancellationToken) =>
-        AtOnce.EachAsync(poolers, name => Keeper(name).PauseAsync(leaseId, holder, options.PauseTimeout, options.PauseExpiry, cancellationToken));
+    public Task PauseAsync(
+        IReadOnlyCollection<string> poolers, string leaseId, string holder, FailoverConfig options, CancellationToken cancellationToken) =>
+        AtOnce.EachAsync(
+            poolers, name => Keeper(name).PauseAsync(leaseId, holder, options.PauseTimeout, options.PauseExpiry, cancellationToken));
 
     /// <summary>Ends the pauses of that id, and says of how many poolers. A pause of somebody else stays.</summary>
     public async Task<string> ResumeAsync(IReadOnlyCollection<string> poolers, string leaseId, CancellationToken cancellationToken) =>
@@ -71,9 +79,11 @@ internal sealed class PoolerGroup
         $"{poolers - others.Count} poolers{(others.Count > 0 ? $" ({string.Join(", ", others)} left to the pause of somebody else)" : "")}";
 
     /// <summary>
-    /// Refuses a plan whose step does not pause a pooler that serves clients now: they would lose their sessions. One that does not say so in half of the time of a look is left out, as it was by the plan.
+    /// Refuses a plan whose step does not pause a pooler that serves clients now: they would lose their sessions. One that does not say so
+    /// in half of the time of a look is left out, as it was by the plan.
     /// </summary>
-    public async Task RefuseUnplannedAsync(IEnumerable<string> planned, FailoverConfig options, TimeProvider time, CancellationToken cancellationToken)
+    public async Task RefuseUnplannedAsync(
+        IEnumerable<string> planned, FailoverConfig options, TimeProvider time, CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit(options.HealthCheckTimeout / 2, time, cancellationToken);
         var serving = await WhichAsync([.. Names.Except(planned)], async name =>
@@ -90,12 +100,18 @@ internal sealed class PoolerGroup
         cancellationToken.ThrowIfCancellationRequested();
         if (serving.Count > 0)
         {
-            throw new PgClusterException(Reason.PlanStale, $"pooler {string.Join(", ", serving)} serves clients now, and the plan does not pause it: make a new plan") { Target = serving[0] };
+            throw new PgClusterException(
+                Reason.PlanStale,
+                $"pooler {string.Join(", ", serving)} serves clients now, and the plan does not pause it: make a new plan")
+                {
+                    Target = serving[0]
+                };
         }
     }
 
     /// <summary>Returns when each pooler itself says that it leads there; with the names of those whose keeper cannot tell.</summary>
-    public Task<IReadOnlyList<string>> ConfirmTargetAsync(IReadOnlyCollection<string> poolers, PoolerTarget target, CancellationToken cancellationToken) =>
+    public Task<IReadOnlyList<string>> ConfirmTargetAsync(
+        IReadOnlyCollection<string> poolers, PoolerTarget target, CancellationToken cancellationToken) =>
         WhichAsync(poolers, async name => !await Keeper(name).ConfirmTargetAsync(target, cancellationToken));
 
     private static async Task<IReadOnlyList<string>> WhichAsync(IReadOnlyCollection<string> poolers, Func<string, Task<bool>> question)

@@ -29,7 +29,9 @@ internal sealed class PoolerProbe(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return Silent(_identity, $"its console did not answer within {timeout.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture)} s", keeper.Status);
+            return Silent(
+                _identity, $"its console did not answer within {timeout.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture)} s",
+                keeper.Status);
         }
         catch (PgClusterException exception)
         {
@@ -42,7 +44,11 @@ internal sealed class PoolerProbe(
     {
         if (sight.IsEnding)
         {
-            return Silent(identity, "it shuts down: it takes no new clients, and ends when the last one has left", pause) with { ShutsDown = true, Clients = sight.Counts.ClientsActive + sight.Counts.ClientsWaiting };
+            return Silent(identity, "it shuts down: it takes no new clients, and ends when the last one has left", pause) with
+            {
+                ShutsDown = true,
+                Clients = sight.Counts.ClientsActive + sight.Counts.ClientsWaiting
+            };
         }
 
         var counts = sight.Counts;
@@ -50,7 +56,9 @@ internal sealed class PoolerProbe(
         var paused = served.Count(database => database.Paused);
 
         // A pause that somebody else made counts: what matters to a client is that it waits.
-        var state = pause.State != PoolerState.Active ? pause.State : paused > 0 || sight.IsPaused ? PoolerState.Paused : PoolerState.Active;
+        var state = pause.State != PoolerState.Active ? pause.State
+            : paused > 0 || sight.IsPaused ? PoolerState.Paused
+            : PoolerState.Active;
         var evidence = sight.IsPaused && pause.State == PoolerState.Active
             ? "everything is paused, by a PAUSE that somebody gave at its console"
             : string.Create(CultureInfo.InvariantCulture, $"{paused} of {served.Count} databases paused");
@@ -64,7 +72,9 @@ internal sealed class PoolerProbe(
             Obstacle = ObstacleOf(sight),
             PointsTo = Join(served.Select(Target)),
             Databases = [.. served.Select(database => database.Name)],
-            PoolMode = Join((served.Count == 0 ? [counts.DefaultPoolMode] : served.Select(database => database.PoolMode ?? counts.DefaultPoolMode)).Concat(counts.PoolModes)),
+            PoolMode = Join(
+                (served.Count == 0 ? [counts.DefaultPoolMode] : served.Select(database => database.PoolMode ?? counts.DefaultPoolMode))
+                    .Concat(counts.PoolModes)),
             Clients = counts.ClientsActive + counts.ClientsWaiting,
             ClientsWaiting = counts.ClientsWaiting,
             MostServers = sight.MostServers,
@@ -76,8 +86,11 @@ internal sealed class PoolerProbe(
 
     private static string? ObstacleOf(PoolerSight sight) => sight switch
     {
-        { SharesPort: true } => $"it may be one of several processes behind its port (so_reuseport), and a pause over TCP would reach any of them: {OwnSocket}",
-        { Replicating.Count: > 0 } => $"a client replicates from {string.Join(", ", sight.Replicating.Distinct())} through it, and a pause would wait for its end: let it connect to the server itself",
+        { SharesPort: true } =>
+            $"it may be one of several processes behind its port (so_reuseport), and a pause over TCP would reach any of them: {OwnSocket}",
+        { Replicating.Count: > 0 } =>
+            $"a client replicates from {string.Join(", ", sight.Replicating.Distinct())} through it, and a pause would wait for its end: "
+                + $"let it connect to the server itself",
         _ => null,
     };
 

@@ -32,7 +32,9 @@ internal static partial class PoolingLog
     [LoggerMessage(9008, LogLevel.Warning, "Pooler {Pooler}: dropping all connections of {Databases}: some wait for a server that is gone")]
     public static partial void Killing(ILogger logger, string pooler, string databases);
 
-    [LoggerMessage(9009, LogLevel.Information, "Pooler {Pooler} stays paused for {Holder} under lease {Lease} until {ExpiresAt:o}: taken over from the process before")]
+    [LoggerMessage(
+        9009, LogLevel.Information,
+        "Pooler {Pooler} stays paused for {Holder} under lease {Lease} until {ExpiresAt:o}: taken over from the process before")]
     public static partial void Inherited(ILogger logger, string pooler, string holder, string lease, DateTimeOffset expiresAt);
 
     [LoggerMessage(9010, LogLevel.Warning, "Waiting for pooler {Pooler} to answer: {Error}")]
@@ -41,7 +43,8 @@ internal static partial class PoolingLog
     [LoggerMessage(9020, LogLevel.Information, "Pooler {Pooler} points to {Target}, revision {Revision}, after {Elapsed}")]
     public static partial void Followed(ILogger logger, string pooler, string target, long revision, TimeSpan elapsed);
 
-    [LoggerMessage(EventId = 9021, Message = "Pooler {Pooler} does not point to {Target} (revision {Revision}); retrying every {Delay}: {Error}")]
+    [LoggerMessage(
+        EventId = 9021, Message = "Pooler {Pooler} does not point to {Target} (revision {Revision}); retrying every {Delay}: {Error}")]
     public static partial void FollowFailed(
         ILogger logger, LogLevel level, string pooler, string target, long revision, TimeSpan delay, string error);
 

@@ -5,16 +5,18 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// The keys that say where poolers lead, followed: what each is now, then every change, by a watch with a poll as safety net. Errors of the store are
-/// logged and outlived.
+/// The keys that say where poolers lead, followed: what each is now, then every change, by a watch with a poll as safety net. Errors of the
+/// store are logged and outlived.
 /// </summary>
 internal sealed class PrimaryKeyStream(
-    IClusterStore store, IReadOnlyList<string> keys, TimeSpan pollInterval, TimeSpan getTimeout, TimeProvider time, ILogger<PrimaryKeyStream> logger)
+    IClusterStore store, IReadOnlyList<string> keys, TimeSpan pollInterval, TimeSpan getTimeout, TimeProvider time,
+    ILogger<PrimaryKeyStream> logger)
 {
     private static readonly TimeSpan WatchRetry = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Of each key the value of now (null when it is absent), then each newer one, in order of revision. Ends, without an exception, with the token.
+    /// Of each key the value of now (null when it is absent), then each newer one, in order of revision. Ends, without an exception, with
+    /// the token.
     /// </summary>
     public IAsyncEnumerable<KeyedValue> ReadAllAsync(CancellationToken cancellationToken)
     {
@@ -26,7 +28,10 @@ internal sealed class PrimaryKeyStream(
 
     private Task[] Track(string key, ChannelWriter<KeyedValue> values, CancellationToken cancellationToken)
     {
-        var loop = new KeyLoop(store, key, isPrefix: false, WatchRetry, time, e => PoolingLog.WatchFailed(logger, key, e.Message)) { ReadTimeout = getTimeout };
+        var loop = new KeyLoop(store, key, isPrefix: false, WatchRetry, time, e => PoolingLog.WatchFailed(logger, key, e.Message))
+        {
+            ReadTimeout = getTimeout
+        };
         return [loop.RunAsync(Write, cancellationToken), PollAsync()];
 
         void Write(StoreEvent change) =>

@@ -6,8 +6,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// The pause of all poolers while a primary that is gone is being replaced: clients wait instead of failing. Begun by the first who knows, ended by whoever takes over: both
-/// know the lost leader's term, which makes the lease's id. A pooler that cannot be reached is left out, and each pause ends by itself.
+/// The pause of all poolers while a primary that is gone is being replaced: clients wait instead of failing. Begun by the first who knows,
+/// ended by whoever takes over: both know the lost leader's term, which makes the lease's id. A pooler that cannot be reached is left out,
+/// and each pause ends by itself.
 /// </summary>
 internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig config, TimeProvider time, string lostTerm, string holder)
 {
@@ -22,21 +23,26 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     public static bool Is(string leaseId) => leaseId.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>
-    /// Whether the end of one pause is also the end of another: of that for an earlier term, which sorts before. A leader may come back and go again before anybody has ended the pause
-    /// for its first loss, and whoever takes over knows only the last term.
+    /// Whether the end of one pause is also the end of another: of that for an earlier term, which sorts before. A leader may come back and
+    /// go again before anybody has ended the pause for its first loss, and whoever takes over knows only the last term.
     /// </summary>
     public static bool EndsAlso(string ended, string held) =>
         Is(ended) && Is(held) && string.CompareOrdinal(held, ended) < 0;
 
-    /// <summary>Begins to pause: the requests are on their way when this returns, where it is known whom to ask. Whatever follows goes on beside the caller.</summary>
+    /// <summary>
+    /// Begins to pause: the requests are on their way when this returns, where it is known whom to ask. Whatever follows goes on beside the
+    /// caller.
+    /// </summary>
     public void Begin() => _pauses = PauseAllAsync();
 
     /// <summary>Completes when every pooler that was asked has paused, or cannot be; throws nothing.</summary>
-    public async Task StandsAsync() => await Task.WhenAll((await _pauses).Select(pause => pause.Call)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    public async Task StandsAsync() =>
+        await Task.WhenAll((await _pauses).Select(pause => pause.Call)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>
-    /// Resumes each pooler as soon as it says itself that it leads to the new primary, and drops what waits for the old one; at once when there is none. A pause that
-    /// was not reached yet is given up. Says what came of it by the end of the token, and goes on behind it with those that were not done; throws nothing.
+    /// Resumes each pooler as soon as it says itself that it leads to the new primary, and drops what waits for the old one; at once when
+    /// there is none. A pause that was not reached yet is given up. Says what came of it by the end of the token, and goes on behind it
+    /// with those that were not done; throws nothing.
     /// </summary>
     public async Task<string> EndAsync(PoolerTarget? target, CancellationToken cancellationToken)
     {
@@ -47,7 +53,12 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         await Task.WhenAll(ends.Select(e => e.End)).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var failed = ends.Where(e => !e.End.IsCompletedSuccessfully)
             .Select(e => $"{e.Pooler}: {e.End.Exception?.InnerException?.Message ?? "does not lead there yet"}").ToArray();
-        return string.Join("; ", [string.Create(CultureInfo.InvariantCulture, $"{ends.Length - failed.Length} of {ends.Length} poolers lead there and serve"), .. failed]);
+        return string.Join(
+            "; ",
+            [
+                string.Create(CultureInfo.InvariantCulture, $"{ends.Length - failed.Length} of {ends.Length} poolers lead there and serve"),
+                .. failed
+            ]);
     }
 
     private async Task GiveUpAsync(Pause pause)

@@ -5,14 +5,18 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pooling;
 
-/// <summary>Looks at a pooler's template again and again: what is wrong with it has to be known before the pooler is to lead to a new primary, while clients wait for that.</summary>
+/// <summary>
+/// Looks at a pooler's template again and again: what is wrong with it has to be known before the pooler is to lead to a new primary, while
+/// clients wait for that.
+/// </summary>
 /// <param name="console">Its console.</param>
 /// <param name="config">Its template.</param>
 /// <param name="primaries">Whoever may be the primary.</param>
 /// <param name="timeout">How long the console may take.</param>
 /// <param name="logger">Where every new mistake is logged.</param>
 internal sealed class TemplateWatch(
-    string pooler, IPoolerConsole console, IPoolerConfig config, IReadOnlyCollection<PrimaryAddress> primaries, TimeSpan timeout, TimeProvider timeProvider, ILogger<TemplateWatch> logger)
+    string pooler, IPoolerConsole console, IPoolerConfig config, IReadOnlyCollection<PrimaryAddress> primaries, TimeSpan timeout,
+    TimeProvider timeProvider, ILogger<TemplateWatch> logger)
 {
     // Which settings PgBouncer knows changes only with its version.
     private const int LooksPerQuestion = 10;
@@ -45,7 +49,8 @@ internal sealed class TemplateWatch(
                 return;
             }
 
-            await Task.Delay(timeProvider.OnBeat(Interval), timeProvider, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(timeProvider.OnBeat(Interval), timeProvider, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -56,7 +61,8 @@ internal sealed class TemplateWatch(
         {
             return await console.ShowConfigAsync(budget.Token);
         }
-        catch (Exception e) when (e is PgClusterException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        catch (Exception e)
+            when (e is PgClusterException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             return null;
         }

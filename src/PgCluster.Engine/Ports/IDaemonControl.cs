@@ -12,8 +12,8 @@ internal interface IDaemonControl
     /// <param name="daemon">As <see cref="ListAsync"/> had it.</param>
     /// <param name="order">What.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PlanStale"/>: that process is gone, or at something else. <see cref="Reason.NotSupportedHere"/>: it cannot be followed, or a service manager would start it again.
-    /// <see cref="Reason.AccessDenied"/>: it belongs to somebody else.
+    /// <see cref="Reason.PlanStale"/>: that process is gone, or at something else. <see cref="Reason.NotSupportedHere"/>: it cannot be
+    /// followed, or a service manager would start it again. <see cref="Reason.AccessDenied"/>: it belongs to somebody else.
     /// </exception>
     Task OrderAsync(ClusterDaemon daemon, DaemonOrder order, CancellationToken cancellationToken);
 }

@@ -10,7 +10,8 @@ internal interface ILeaderGuard
 
     /// <summary>Sees to it that the guard runs; called before every term of leadership and every now and then during it.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.MissingProgram"/>: it cannot be started, <see cref="Reason.NotSupportedHere"/>: the watchdog that is required cannot be used; so this node must not lead.
+    /// <see cref="Reason.MissingProgram"/>: it cannot be started, <see cref="Reason.NotSupportedHere"/>: the watchdog that is required
+    /// cannot be used; so this node must not lead.
     /// </exception>
     Task EnsureAsync(CancellationToken cancellationToken);
 

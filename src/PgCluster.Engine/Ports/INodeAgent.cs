@@ -18,8 +18,9 @@ internal sealed record OperationToken(string Id, string LockKey, long LockRevisi
 internal sealed record Promotion(int Timeline, string Address, long Revision, double PromotedMs, double PublishedMs);
 
 /// <summary>
-/// The agent beside one PostgreSQL, under either manager. Errors are <see cref="PgClusterException"/>: <see cref="Reason.AgentUnreachable"/> when it does not answer,
-/// <see cref="Reason.LockLost"/> when it does not find the caller's lock in the store.
+/// The agent beside one PostgreSQL, under either manager. Errors are <see cref="PgClusterException"/>:
+/// <see cref="Reason.AgentUnreachable"/> when it does not answer, <see cref="Reason.LockLost"/> when it does not find the caller's lock in
+/// the store.
 /// </summary>
 internal interface ICommonNodeAgent
 {
@@ -48,38 +49,50 @@ internal interface ICommonNodeAgent
     /// <summary>Every session of a client, oldest first.</summary>
     Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
 
-    /// <summary>How the node could come back behind <paramref name="upstream"/>, and what a copy would bring over. Changes nothing.</summary>
+    /// <summary>
+    /// How the node could come back behind <paramref name="upstream"/>, and what a copy would bring over. Changes nothing.
+    /// </summary>
     Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Brings the node back behind <paramref name="upstream"/> and returns when its server runs as a standby. <see cref="Reason.PlanStale"/> when that takes more
-    /// than was ordered, or the node leads by now: nothing was done.
+    /// Brings the node back behind <paramref name="upstream"/> and returns when its server runs as a standby.
+    /// <see cref="Reason.PlanStale"/> when that takes more than was ordered, or the node leads by now: nothing was done.
     /// </summary>
-    Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
+    Task<RejoinOutcome> RejoinAsync(
+        OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
 }
 
-/// <summary>An agent that also starts, stops and promotes its server. Under Pacemaker these calls are answered with <see cref="Reason.NotSupportedHere"/>.</summary>
+/// <summary>
+/// An agent that also starts, stops and promotes its server. Under Pacemaker these calls are answered with
+/// <see cref="Reason.NotSupportedHere"/>.
+/// </summary>
 internal interface INodeAgent : ICommonNodeAgent
 {
     /// <summary>
-    /// Takes the node's standby off whatever it streams from, and says what it has. <see cref="Reason.PlanStale"/> while somebody leads: nothing was done.
+    /// Takes the node's standby off whatever it streams from, and says what it has. <see cref="Reason.PlanStale"/> while somebody leads:
+    /// nothing was done.
     /// </summary>
     Task<NodeReport> VoteAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Promises a leader which has lost the store, or whose store is full, not to vote or be elected for the length of a lease (leader.failsafe). <see cref="Reason.PlanStale"/> when the agent has
-    /// not seen that leader in that term lead last, or has voted since.
+    /// Promises a leader which has lost the store, or whose store is full, not to vote or be elected for the length of a lease
+    /// (leader.failsafe). <see cref="Reason.PlanStale"/> when the agent has not seen that leader in that term lead last, or has voted
+    /// since.
     /// </summary>
     Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Stops the primary (fast), after a last look whether <paramref name="target"/> streams from it. The agent starts it again as a primary when
-    /// the operation is not decided within <paramref name="expiry"/>.
+    /// Stops the primary (fast), after a last look whether <paramref name="target"/> streams from it. The agent starts it again as a
+    /// primary when the operation is not decided within <paramref name="expiry"/>.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NoEligibleCandidate"/> when the target does not stream: nothing was stopped.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.NoEligibleCandidate"/> when the target does not stream: nothing was stopped.
+    /// </exception>
     Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken);
 
-    /// <summary>Starts it again as the primary it was. <see cref="Reason.PlanStale"/> when the operation was decided for its target.</summary>
+    /// <summary>
+    /// Starts it again as the primary it was. <see cref="Reason.PlanStale"/> when the operation was decided for its target.
+    /// </summary>
     Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>
@@ -96,27 +109,45 @@ internal interface INodeAgent : ICommonNodeAgent
     Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Lets a running standby of a cluster that is not initialised yet stream from <paramref name="upstream"/> under its node's name, by a reload, and returns when it streams.
+    /// Lets a running standby of a cluster that is not initialised yet stream from <paramref name="upstream"/> under its node's name, by a
+    /// reload, and returns when it streams.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.ForeignServer"/> or <see cref="Reason.PlanStale"/>: nothing was done.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.ForeignServer"/> or <see cref="Reason.PlanStale"/>: nothing was done.
+    /// </exception>
     Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken);
 
-    /// <summary>Makes the first server of a new cluster beside the node's empty data directory, and returns its system identifier. Nothing starts it there.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> when the data directory is not empty or the cluster exists: nothing was done.</exception>
+    /// <summary>
+    /// Makes the first server of a new cluster beside the node's empty data directory, and returns its system identifier. Nothing starts it
+    /// there.
+    /// </summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PlanStale"/> when the data directory is not empty or the cluster exists: nothing was done.
+    /// </exception>
     Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken);
 
-    /// <summary>Lets what <see cref="MakeServerAsync"/> made take the data directory's place: the agent starts it from here on, and leads.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> or <see cref="Reason.LockLost"/>: it is not in place.</exception>
+    /// <summary>
+    /// Lets what <see cref="MakeServerAsync"/> made take the data directory's place: the agent starts it from here on, and leads.
+    /// </summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PlanStale"/> or <see cref="Reason.LockLost"/>: it is not in place.
+    /// </exception>
     Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
-    /// <summary>Removes what <see cref="MakeServerAsync"/> made for this operation, and nothing else. False when nothing is there. The lock need not be held.</summary>
+    /// <summary>
+    /// Removes what <see cref="MakeServerAsync"/> made for this operation, and nothing else. False when nothing is there. The lock need not
+    /// be held.
+    /// </summary>
     Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Restarts the node's PostgreSQL as what it is, and returns when it accepts connections. A leader goes on leading meanwhile; one whose server does not come
-    /// back steps down. Once the server was told to stop it is started again, also when the caller is gone.
+    /// Restarts the node's PostgreSQL as what it is, and returns when it accepts connections. A leader goes on leading meanwhile; one whose
+    /// server does not come back steps down. Once the server was told to stop it is started again, also when the caller is gone.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> when it does not run: nothing was done; <see cref="Reason.PostgresUnavailable"/> when it did not come back.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PlanStale"/> when it does not run: nothing was done; <see cref="Reason.PostgresUnavailable"/> when it did not come
+    /// back.
+    /// </exception>
     Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>Cancels the node's job for an operator, and returns when it has ended. The lock need not be held.</summary>
@@ -125,9 +156,13 @@ internal interface INodeAgent : ICommonNodeAgent
     /// </exception>
     Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken);
 
-    /// <summary>One round of the leader's role loop, at once; returns what was changed, or with <see cref="RoleAdjustmentRequest.PlanOnly"/> what would be.</summary>
+    /// <summary>
+    /// One round of the leader's role loop, at once; returns what was changed, or with <see cref="RoleAdjustmentRequest.PlanOnly"/> what
+    /// would be.
+    /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PlanStale"/> when the node does not lead; <see cref="Reason.InvalidConfiguration"/> when the roles are the operator's (synchronous.mode manual): nothing was done.
+    /// <see cref="Reason.PlanStale"/> when the node does not lead; <see cref="Reason.InvalidConfiguration"/> when the roles are the
+    /// operator's (synchronous.mode manual): nothing was done.
     /// </exception>
     Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken);
 }

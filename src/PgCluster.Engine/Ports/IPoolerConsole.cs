@@ -10,13 +10,14 @@ namespace PgCluster.Engine.Ports;
 internal interface IPoolerConsole : IAsyncDisposable
 {
     /// <summary>
-    /// Connects what a pause needs, and tries it: a pause after it begins with its first command. Costs nothing when that is connected, and does nothing while a pause is being made.
+    /// Connects what a pause needs, and tries it: a pause after it begins with its first command. Costs nothing when that is connected, and
+    /// does nothing while a pause is being made.
     /// </summary>
     Task PreparePauseAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Pauses every database (except the console's own): new queries queue at once, the call returns when every server connection is released.
-    /// Success when paused already. When the token ends first, the pause is lifted again before the exception is thrown.
+    /// Pauses every database (except the console's own): new queries queue at once, the call returns when every server connection is
+    /// released. Success when paused already. When the token ends first, the pause is lifted again before the exception is thrown.
     /// </summary>
     Task PauseAsync(CancellationToken cancellationToken);
 
@@ -27,8 +28,9 @@ internal interface IPoolerConsole : IAsyncDisposable
     Task EndPauseAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Reads the configuration file again, and gives what PgBouncer says of one that it could not read to its end; null for no word. It says nothing of that before 1.25, and what stands above a mistake is in force all
-    /// the same: confirm with <see cref="ShowDatabasesAsync"/>.
+    /// Reads the configuration file again, and gives what PgBouncer says of one that it could not read to its end; null for no word. It
+    /// says nothing of that before 1.25, and what stands above a mistake is in force all the same: confirm with
+    /// <see cref="ShowDatabasesAsync"/>.
     /// </summary>
     Task<string?> ReloadAsync(CancellationToken cancellationToken);
 
@@ -41,12 +43,14 @@ internal interface IPoolerConsole : IAsyncDisposable
     /// <summary>SHOW SERVERS: the pooler's connections to servers.</summary>
     Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken);
 
-    /// <summary>Ends the clients that these connections work for, and nobody else, from PgBouncer 1.24 on; returns the connections that are left.</summary>
+    /// <summary>
+    /// Ends the clients that these connections work for, and nobody else, from PgBouncer 1.24 on; returns the connections that are left.
+    /// </summary>
     Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Drops every client and every server connection of these databases at once (KILL), whatever they are doing; new clients are served as soon as that is done.
-    /// Refused for a database that is paused.
+    /// Drops every client and every server connection of these databases at once (KILL), whatever they are doing; new clients are served as
+    /// soon as that is done. Refused for a database that is paused.
     /// </summary>
     Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken);
 

@@ -16,8 +16,8 @@ internal interface IReplicationSlots
     Task EnsureSlotsAsync(IReadOnlyCollection<string> nodes, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Moves the unused slots of ours forward on a standby, so that they keep no more than they must: to where the primary's slot of the same name is, or,
-    /// where that has none, to this server's own latest restart point.
+    /// Moves the unused slots of ours forward on a standby, so that they keep no more than they must: to where the primary's slot of the
+    /// same name is, or, where that has none, to this server's own latest restart point.
     /// </summary>
     /// <param name="primarySlots">The primary's slots.</param>
     Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken);
@@ -26,12 +26,14 @@ internal interface IReplicationSlots
     Task<bool> ChangeSlotAsync(SlotChange change, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Marks a logical slot of a primary, so that its standbys copy it (PostgreSQL 17 and later). That needs a moment without its consumer, whose connection is ended for it.
+    /// Marks a logical slot of a primary, so that its standbys copy it (PostgreSQL 17 and later). That needs a moment without its consumer,
+    /// whose connection is ended for it.
     /// </summary>
     Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Drops the logical slots that a standby has from its time as a primary, and returns their names: nobody reads them any more, so they would keep WAL for ever, and no copy could take their place.
+    /// Drops the logical slots that a standby has from its time as a primary, and returns their names: nobody reads them any more, so they
+    /// would keep WAL for ever, and no copy could take their place.
     /// </summary>
     Task<IReadOnlyList<string>> DropFormerSlotsAsync(CancellationToken cancellationToken);
 }

@@ -11,7 +11,9 @@ internal interface IServerProbe : IAsyncDisposable
     Task<ServerLook> LookAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken);
 
     /// <summary>Settings of a server that its agent does not tell.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: it does not answer in time, or does not let this caller in.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PostgresUnavailable"/>: it does not answer in time, or does not let this caller in.
+    /// </exception>
     Task<ObservedSettings> ReadSettingsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken);
 }
 
@@ -24,7 +26,9 @@ internal sealed record ObservedSettings(bool WalLogHints, bool DataChecksums, Ti
     /// <summary>max_standby_streaming_delay: how long replay waits for a query that it conflicts with; null for ever.</summary>
     public TimeSpan? StandbyDelay { get; init; } = TimeSpan.Zero;
 
-    /// <summary>Where a restore was to end (recovery_target_time and the like), each as it is written, and where: nothing for a server of a cluster.</summary>
+    /// <summary>
+    /// Where a restore was to end (recovery_target_time and the like), each as it is written, and where: nothing for a server of a cluster.
+    /// </summary>
     public IReadOnlyList<string> RecoveryTargets { get; init; } = [];
 
     /// <summary>full_page_writes: pg_rewind copies from no server without it.</summary>

@@ -9,8 +9,8 @@ internal interface IServerQueries
     Task CheckpointAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// The pointer that a switchover keeps in <paramref name="database"/> (pgcluster_switchover.state), read within the connection's budget; null when
-    /// there is none, or no such database.
+    /// The pointer that a switchover keeps in <paramref name="database"/> (pgcluster_switchover.state), read within the connection's
+    /// budget; null when there is none, or no such database.
     /// </summary>
     Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken);
 

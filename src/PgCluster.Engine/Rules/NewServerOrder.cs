@@ -9,7 +9,8 @@ namespace PgCluster.Engine.Rules;
 /// <param name="Encoding">initdb's --encoding.</param>
 /// <param name="Settings">Lines of postgresql.conf.</param>
 /// <param name="Access">Lines of pg_hba.conf.</param>
-internal sealed record NewServerOrder(string Operation, string Locale, string Encoding, IReadOnlyList<string> Settings, IReadOnlyList<string> Access)
+internal sealed record NewServerOrder(
+    string Operation, string Locale, string Encoding, IReadOnlyList<string> Settings, IReadOnlyList<string> Access)
 {
     private const int FewestSenders = 10;
 
@@ -52,16 +53,19 @@ internal sealed record NewServerOrder(string Operation, string Locale, string En
     private static string Literal(string value) =>
         $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
 
-    /// <summary>In the other modes the leader writes the list. Every node gets this line, and a primary's own name does not count.</summary>
+    /// <summary>
+    /// In the other modes the leader writes the list. Every node gets this line, and a primary's own name does not count.
+    /// </summary>
     private static string[] QuorumCommit(ClusterConfig config) =>
-        config.Synchronous.Mode == SynchronousMode.Manual && config.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray() is { Length: > 1 } names
+        config.Synchronous.Mode == SynchronousMode.Manual
+            && config.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray() is { Length: > 1 } names
             ? [$"synchronous_standby_names = '{new SynchronousList(SynchronousMethod.Any, 1, names).Text}'"]
             : [];
 }
 
 /// <summary>
-/// pg_hba.conf of a new cluster: over its sockets who the operating system says one is, over the network the hosts of the configuration, with a password. Without a password
-/// file nobody has a password, which only does where all nodes are on one machine.
+/// pg_hba.conf of a new cluster: over its sockets who the operating system says one is, over the network the hosts of the configuration,
+/// with a password. Without a password file nobody has a password, which only does where all nodes are on one machine.
 /// </summary>
 internal static class NewServerAccess
 {
@@ -89,7 +93,8 @@ internal static class NewServerAccess
     public static IReadOnlyList<string> Of(ClusterConfig config)
     {
         var method = HasPasswords(config) ? "scram-sha-256" : "trust";
-        var nodes = config.Nodes.Select(n => n.Host).Prepend("::1").Prepend("127.0.0.1").Select(Address).Distinct(StringComparer.Ordinal).ToArray();
+        var nodes = config.Nodes.Select(n => n.Host).Prepend("::1").Prepend("127.0.0.1").Select(Address).Distinct(StringComparer.Ordinal)
+            .ToArray();
         var poolers = config.Poolers.Select(p => p.Host).Select(Address).Except(nodes, StringComparer.Ordinal).ToArray();
         return
         [

@@ -82,7 +82,9 @@ internal enum LeaderReaction
     /// <summary>A round, at once.</summary>
     Round,
 
-    /// <summary>Replicate from the leader without a round, which takes longer than the promotion: commits may wait for this standby.</summary>
+    /// <summary>
+    /// Replicate from the leader without a round, which takes longer than the promotion: commits may wait for this standby.
+    /// </summary>
     Follow,
 }
 
@@ -110,7 +112,8 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     public bool LeaderIsPrimary { get; init; }
 
     /// <summary>
-    /// True when the leader can be streamed from: it is a primary, or a standby that is about to be promoted. Who follows it before that has little left to do after it.
+    /// True when the leader can be streamed from: it is a primary, or a standby that is about to be promoted. Who follows it before that
+    /// has little left to do after it.
     /// </summary>
     public bool LeaderStreams { get; init; }
 
@@ -138,7 +141,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>Why this leader should make way for a standby that can be elected; null when it should not.</summary>
     public string? Unfit { get; init; }
 
-    /// <summary>True when this standby has streamed from nobody for so long that there has to be more to it than a moment's trouble.</summary>
+    /// <summary>
+    /// True when this standby has streamed from nobody for so long that there has to be more to it than a moment's trouble.
+    /// </summary>
     public bool Stranded { get; init; }
 
     /// <summary>True when nobody has led for so long that others had their chance.</summary>
@@ -156,7 +161,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True when the server is not of this cluster.</summary>
     public bool IsForeign => Cluster is not null && Cluster.IsForeign(Server.SystemIdentifier);
 
-    /// <summary>True when the cluster is under management: somebody has said which one it is, or has led it before anybody said so.</summary>
+    /// <summary>
+    /// True when the cluster is under management: somebody has said which one it is, or has led it before anybody said so.
+    /// </summary>
     public bool IsInitialized => Cluster is not null || LastLeader is not null;
 
     /// <summary>True when nobody leads, and this node may not take over because the last leader may still run.</summary>
@@ -169,13 +176,17 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True while an operation is under way: it decides who streams from whom.</summary>
     public bool OperationRuns => Locked && Decision is { State: DecisionState.Running };
 
-    /// <summary>True while an operator forces a failover away from a leader that serves no clients. The operator has chosen its successor.</summary>
+    /// <summary>
+    /// True while an operator forces a failover away from a leader that serves no clients. The operator has chosen its successor.
+    /// </summary>
     public bool OperationFences => OperationRuns && Decision is { Fences: true };
 
     /// <summary>True while that leader is this node.</summary>
     public bool IsBeingFenced => OperationFences && Decision!.From == Self;
 
-    /// <summary>True when the store or the history names another node than this one, on a timeline that this server cannot outrank.</summary>
+    /// <summary>
+    /// True when the store or the history names another node than this one, on a timeline that this server cannot outrank.
+    /// </summary>
     public bool AnotherOutranks =>
         (Leader is { } leader && leader.Node != Self)
         || (Decision is { State: DecisionState.Promoted } decided && decided.Target != Self && decided.Timeline > Server.Timeline)
@@ -183,9 +194,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
 }
 
 /// <summary>
-/// What an agent does by itself. Only the node that holds the leadership runs as a primary, and it takes it before its server may accept writes; a standby follows the
-/// leader and nobody else; a server that a person stopped stays down until the agent is started again. A server of another cluster, and every server before the cluster is
-/// initialised, is none of its business.
+/// What an agent does by itself. Only the node that holds the leadership runs as a primary, and it takes it before its server may accept
+/// writes; a standby follows the leader and nobody else; a server that a person stopped stays down until the agent is started again. A
+/// server of another cluster, and every server before the cluster is initialised, is none of its business.
 /// </summary>
 internal static class NodeRule
 {
@@ -199,7 +210,9 @@ internal static class NodeRule
         : s is { IsForeign: false, AnotherOutranks: true, Server: { Role: NodeRole.Primary, State: NodeState.Running } } ? NodeAction.Fence
         : NodeAction.None;
 
-    /// <summary>Why the job that runs has lost its purpose; null when it has not. Without a leader it continues: its upstream may lead again.</summary>
+    /// <summary>
+    /// Why the job that runs has lost its purpose; null when it has not. Without a leader it continues: its upstream may lead again.
+    /// </summary>
     public static string? WhyJobIsObsolete(NodeSituation s) =>
         s.Job?.Upstream is not { } upstream ? null
         : s.Leader is { } leader ? (leader.Node == upstream ? null : $"{leader.Node} leads now")
@@ -209,7 +222,8 @@ internal static class NodeRule
     /// <summary>Decides by the last probe alone, before the next round.</summary>
     /// <param name="address">Host and port of the leader's server.</param>
     /// <param name="server">The last probe; null before the first.</param>
-    public static LeaderReaction OnNewLeader(string self, string leader, string address, PostgresStatus? server, bool holdsLease, NodeJob? job) =>
+    public static LeaderReaction OnNewLeader(
+        string self, string leader, string address, PostgresStatus? server, bool holdsLease, NodeJob? job) =>
         leader == self ? (holdsLease ? LeaderReaction.None : LeaderReaction.Round)
         : job?.OnlyStarts() == false ? LeaderReaction.Round
         : server is { Role: NodeRole.Standby, State: NodeState.NotStreaming } ? LeaderReaction.Follow
@@ -222,7 +236,9 @@ internal static class NodeRule
         && (server.State == NodeState.Crashed
             || (server is { State: NodeState.Starting, ShuttingDown: false } && server.PostmasterPid == servingPostmaster));
 
-    /// <summary>A standby may serve reads while etcd is unreachable. A primary starts only when etcd says that it still is the one.</summary>
+    /// <summary>
+    /// A standby may serve reads while etcd is unreachable. A primary starts only when etcd says that it still is the one.
+    /// </summary>
     public static bool StartsWithoutStore(PostgresStatus? server, ClusterIdentity? cluster) =>
         server is { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby, Restoring: false }
         && cluster?.IsForeign(server.SystemIdentifier) != true;
@@ -233,7 +249,11 @@ internal static class NodeRule
     /// </summary>
     /// <param name="anotherMayTakeOver">See <see cref="Engine.Agent.LeaderLease.Enforced"/>.</param>
     public static bool IsDeposed(NodeSituation s, NodeAction action, bool anotherMayTakeOver) =>
-        s is { Job: null, IsInitialized: true, IsForeign: false, Server: { Role: NodeRole.Primary, PostmasterPid: 0, Data: DataDirectoryState.Cluster } }
+        s is
+        {
+            Job: null, IsInitialized: true, IsForeign: false,
+            Server: { Role: NodeRole.Primary, PostmasterPid: 0, Data: DataDirectoryState.Cluster }
+        }
         && (s.AnotherOutranks || s.IsBeingFenced
             || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
 
@@ -242,11 +262,15 @@ internal static class NodeRule
         : !s.IsInitialized && !s.MayBegin ? NodeAction.Wait
         : s.Server.Restoring ? BeingRestored(s)
         : s.Server is { Deposed: true, PostmasterPid: > 0 } ? NodeAction.StopDeposed
-        : s.HoldsLease && (s.Server.State is NodeState.Starting or NodeState.Unknown || s.Server.Role == NodeRole.Standby) && SilentLeader(s) is { } action ? action
+        : s.HoldsLease && (s.Server.State is NodeState.Starting or NodeState.Unknown || s.Server.Role == NodeRole.Standby)
+            && SilentLeader(s) is { } action
+            ? action
         : s.Server.Data == DataDirectoryState.Empty ? Empty(s)
         : OfThisCluster(s);
 
-    /// <summary>A server that is being started looks stopped until its postmaster exists. It may still have to be stopped or replaced.</summary>
+    /// <summary>
+    /// A server that is being started looks stopped until its postmaster exists. It may still have to be stopped or replaced.
+    /// </summary>
     private static NodeAction DuringStart(NodeAction action) =>
         action is NodeAction.Start or NodeAction.StartRestore or NodeAction.Recover or NodeAction.LeadAgain or NodeAction.ReleaseLeadership
             or NodeAction.Rejoin or NodeAction.Settle
@@ -311,10 +335,12 @@ internal static class NodeRule
     private static NodeAction RunningStandby(NodeSituation s) => s.Leader switch
     {
         // The key proves an election only for a timeline that this server has yet to begin: etcd or the disk may have gone back.
-        { } leader when leader.Node == s.Self => leader.Timeline > s.Server.Timeline && s.LastLeader?.Flushed is null ? NodeAction.FinishTakeover
-            : s.HoldsLease ? NodeAction.ReleaseLeadership
-            : NodeAction.None,
-        { } => !s.LeaderStreams || s.OperationRuns ? NodeAction.None : s.Stranded && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.Follow,
+        { } leader when leader.Node == s.Self =>
+            leader.Timeline > s.Server.Timeline && s.LastLeader?.Flushed is null ? NodeAction.FinishTakeover
+                : s.HoldsLease ? NodeAction.ReleaseLeadership
+                : NodeAction.None,
+        { } =>
+            !s.LeaderStreams || s.OperationRuns ? NodeAction.None : s.Stranded && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.Follow,
         null => s.Mode == FailoverMode.Manual || s.Suspended || s.Promised || s.LastLeader is null || s.OperationFences ? NodeAction.None
             : s.Mode == FailoverMode.Advice ? NodeAction.Advise
 

@@ -4,9 +4,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// In which order nodes are restarted. Standbys one after the other, those that no commit waits for first; the primary last, so that it is done when everything else has
-/// shown that it comes back. The other way round where a setting goes down that a standby must have at least as large as its primary (max_connections and the like): a standby
-/// that has less stops replaying.
+/// In which order nodes are restarted. Standbys one after the other, those that no commit waits for first; the primary last, so that it is
+/// done when everything else has shown that it comes back. The other way round where a setting goes down that a standby must have at least
+/// as large as its primary (max_connections and the like): a standby that has less stops replaying.
 /// </summary>
 internal static class RestartRule
 {
@@ -17,7 +17,8 @@ internal static class RestartRule
     {
         RestartNode[] standbys =
         [
-            .. nodes.Where(n => chosen.Contains(n.Name) && !n.IsPrimary).OrderBy(n => n.IsSynchronous).ThenBy(n => n.Name, StringComparer.Ordinal),
+            .. nodes.Where(n => chosen.Contains(n.Name) && !n.IsPrimary).OrderBy(n => n.IsSynchronous)
+                .ThenBy(n => n.Name, StringComparer.Ordinal),
         ];
         var primary = nodes.FirstOrDefault(n => n.IsPrimary);
         RestartNode[] last = primary is not null && chosen.Contains(primary.Name) ? [primary] : [];
@@ -35,7 +36,8 @@ internal static class RestartRule
     }
 
     /// <summary>The first standby that would have less of a setting than the primary, on the way or in the end, and has not now.</summary>
-    private static (string Setting, string Text)? FirstShortage(IReadOnlyList<RestartNode> nodes, RestartNode? primary, IReadOnlyList<RestartNode> order)
+    private static (string Setting, string Text)? FirstShortage(
+        IReadOnlyList<RestartNode> nodes, RestartNode? primary, IReadOnlyList<RestartNode> order)
     {
         if (primary is null)
         {
@@ -49,12 +51,15 @@ internal static class RestartRule
             foreach (var standby in nodes.Where(n => !n.IsPrimary))
             {
                 var now = StandbyLimits.Compare(standby.Limits, primary.Limits);
-                var then = StandbyLimits.Compare(standby.LimitsWhen(restarted.Contains(standby.Name)), primary.LimitsWhen(restarted.Contains(primary.Name)));
+                var then = StandbyLimits.Compare(
+                    standby.LimitsWhen(restarted.Contains(standby.Name)), primary.LimitsWhen(restarted.Contains(primary.Name)));
                 if (then.Where(s => now.All(n => n.Setting != s.Setting)).Select(s => (StandbyShortage?)s).FirstOrDefault() is { } shortage)
                 {
                     return (shortage.Setting, string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{standby.Name} would have {shortage.Setting} = {shortage.Has} while {primary.Name}, the primary, has {shortage.Needs}: it stops replaying then. Let both have it, and restart both; one that goes up and one that goes down at the same time take two rounds"));
+                        $"{standby.Name} would have {shortage.Setting} = {shortage.Has} while {primary.Name}, the primary, "
+                            + $"has {shortage.Needs}: it stops replaying then. Let both have it, and restart both; "
+                            + $"one that goes up and one that goes down at the same time take two rounds"));
                 }
             }
         }
@@ -69,7 +74,8 @@ internal static class RestartRule
     {
         (true, null) => "the primary, in place, after the standbys",
         (true, _) => $"the primary, in place, first: {whyPrimaryFirst}",
-        (false, null) => node.IsSynchronous ? "a synchronous standby, after those that no commit waits for" : "a standby that no commit waits for",
+        (false, null) =>
+            node.IsSynchronous ? "a synchronous standby, after those that no commit waits for" : "a standby that no commit waits for",
         _ => "a standby, after the primary",
     };
 
@@ -87,7 +93,10 @@ internal sealed record RestartNode(
 {
     /// <summary>Its limits as they are, or as they will be after a restart; without those whose value is not known.</summary>
     public IReadOnlyDictionary<string, long> LimitsWhen(bool restarted) => !restarted ? Limits : Limits
-        .Select(limit => (limit.Key, Value: Pending.FirstOrDefault(p => p.Name == limit.Key) is not { } pending ? limit.Value : long.TryParse(pending.NewValue, out var coming) ? coming : (long?)null))
+        .Select(limit => (limit.Key,
+            Value: Pending.FirstOrDefault(p => p.Name == limit.Key) is not { } pending ? limit.Value
+                : long.TryParse(pending.NewValue, out var coming) ? coming
+                : (long?)null))
         .Where(limit => limit.Value is not null)
         .ToDictionary(limit => limit.Key, limit => limit.Value!.Value, StringComparer.Ordinal);
 }

@@ -3,9 +3,10 @@ using System.Globalization;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Says when two servers accept writes at the same time. One look proves nothing: a primary that answered may have stopped before the next one answered. The rule:
-/// between two looks in a row that find a server accepting writes on the same timeline, it accepted them all along. Two servers for which these spans have a moment
-/// in common are a split brain. A server leaves it with an answer that it is a standby, or with two looks in a row without an answer.
+/// Says when two servers accept writes at the same time. One look proves nothing: a primary that answered may have stopped before the next
+/// one answered. The rule: between two looks in a row that find a server accepting writes on the same timeline, it accepted them all along.
+/// Two servers for which these spans have a moment in common are a split brain. A server leaves it with an answer that it is a standby, or
+/// with two looks in a row without an answer.
 /// </summary>
 internal sealed class SplitBrainDetector
 {
@@ -62,7 +63,8 @@ internal sealed class SplitBrainDetector
 
     private static Span Next(Span? before, ServerLook look) => look.Answer switch
     {
-        ServerAnswer.Writes when before is { Last: { Answer: ServerAnswer.Writes } last } && last.Timeline == look.Timeline => before with { Until = look.StartedAt, Last = look },
+        ServerAnswer.Writes when before is { Last: { Answer: ServerAnswer.Writes } last } && last.Timeline == look.Timeline =>
+            before with { Until = look.StartedAt, Last = look },
 
         // Known only for the moment of the answer: the span is empty until the next look confirms it.
         ServerAnswer.Writes => new Span(look.EndedAt, null, look, 0),
@@ -71,7 +73,8 @@ internal sealed class SplitBrainDetector
     };
 
     private static string Describe(IEnumerable<ServerLook> writers) => string.Join(
-        ", ", writers.Select(w => string.Create(CultureInfo.InvariantCulture, $"{w.Node} accepts writes on timeline {w.Timeline} at {w.Lsn}")));
+        ", ",
+        writers.Select(w => string.Create(CultureInfo.InvariantCulture, $"{w.Node} accepts writes on timeline {w.Timeline} at {w.Lsn}")));
 
     private static string Left(ServerLook look) =>
         look.Answer == ServerAnswer.Standby ? $"{look.Node} is a standby" : $"{look.Node} does not answer any more: {look.Detail}";
@@ -83,7 +86,8 @@ internal sealed class SplitBrainDetector
     /// <param name="SilentLooks">Looks in a row without an answer.</param>
     private sealed record Span(TimeSpan Since, TimeSpan? Until, ServerLook Last, int SilentLooks)
     {
-        public bool Overlaps(Span other) => Until is { } until && other.Until is { } otherUntil && Since <= otherUntil && other.Since <= until;
+        public bool Overlaps(Span other) =>
+            Until is { } until && other.Until is { } otherUntil && Since <= otherUntil && other.Since <= until;
     }
 }
 

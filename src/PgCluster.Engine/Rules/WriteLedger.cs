@@ -1,13 +1,15 @@
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The account of a set of writers: what each one tried, what was acknowledged and when, and, once the table is read back, what became of it. Each
-/// writer numbers its commits from 1 and has at most one in flight, so memory grows with the errors and not with the commits. Safe for writers on
-/// any number of threads.
+/// The account of a set of writers: what each one tried, what was acknowledged and when, and, once the table is read back, what became of
+/// it. Each writer numbers its commits from 1 and has at most one in flight, so memory grows with the errors and not with the commits. Safe
+/// for writers on any number of threads.
 /// </summary>
 internal sealed class WriteLedger
 {
-    /// <summary>A writer that is without an acknowledgement for this much longer than the gap lasted was not served when others were: it hung.</summary>
+    /// <summary>
+    /// A writer that is without an acknowledgement for this much longer than the gap lasted was not served when others were: it hung.
+    /// </summary>
     public static readonly TimeSpan HangAfterGap = TimeSpan.FromSeconds(10);
 
     // A message may have a number in it that is another one each time.
@@ -85,7 +87,9 @@ internal sealed class WriteLedger
         }
     }
 
-    /// <summary>The commit that the writer sent last ended in an error: whether it is in the database shows when the table is read back.</summary>
+    /// <summary>
+    /// The commit that the writer sent last ended in an error: whether it is in the database shows when the table is read back.
+    /// </summary>
     public void Fail(int writer, string error)
     {
         var own = _writers[writer];
@@ -110,8 +114,8 @@ internal sealed class WriteLedger
     public void Reconnect() => Interlocked.Increment(ref _reconnects);
 
     /// <summary>
-    /// Ends the timeline. An acknowledgement that came after <paramref name="stopAskedAt"/> has closed the last gap already; without one the gap
-    /// lasts until then, or until now when a commit is still in flight.
+    /// Ends the timeline. An acknowledgement that came after <paramref name="stopAskedAt"/> has closed the last gap already; without one
+    /// the gap lasts until then, or until now when a commit is still in flight.
     /// </summary>
     /// <param name="stopAskedAt">The clock's timestamp when the writers were asked to stop.</param>
     public void End(long stopAskedAt)
@@ -192,7 +196,8 @@ internal sealed class WriteLedger
                 Errors =
                 [
                     .. _texts.OrderBy(t => t.Value.First).Select(t => new WriteError(
-                        t.Key, t.Value.Count, _time.GetElapsedTime(_began, t.Value.First).TotalSeconds, _time.GetElapsedTime(_began, t.Value.Last).TotalSeconds)),
+                        t.Key, t.Value.Count, _time.GetElapsedTime(_began, t.Value.First).TotalSeconds,
+                        _time.GetElapsedTime(_began, t.Value.Last).TotalSeconds)),
                 ],
             };
         }

@@ -18,7 +18,8 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     public StoreEntry? Heartbeat => this[StoreKeys.LeaderHeartbeat];
 
     /// <summary>The decision of the current or last operation.</summary>
-    public OperationDecision? Operation => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Operation], EngineJson.Default.OperationDecision);
+    public OperationDecision? Operation =>
+        field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Operation], EngineJson.Default.OperationDecision);
 
     /// <summary>The synchronous policies in force.</summary>
     public SynchronousPolicyRecord? Synchronous =>
@@ -40,16 +41,19 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     public bool IsSuspended => this[StoreKeys.Suspended] is not null;
 
     /// <summary>The nodes out of service, by name.</summary>
-    public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes => field ??= NodeSuspensions.From(snapshot.Entries.Where(IsSuspendedNode));
+    public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes =>
+        field ??= NodeSuspensions.From(snapshot.Entries.Where(IsSuspendedNode));
 
     /// <summary>One of the keys as it was read; null when it was absent.</summary>
     public StoreEntry? this[string key] => snapshot.Entries.FirstOrDefault(e => e.Key == key);
 
     /// <summary>Reads it.</summary>
-    public static Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) => ReadAsync(store, config, [], cancellationToken);
+    public static Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) =>
+        ReadAsync(store, config, [], cancellationToken);
 
     /// <summary>Reads it, and some keys more.</summary>
-    public static async Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, IReadOnlyList<string> more, CancellationToken cancellationToken)
+    public static async Task<ClusterState> ReadAsync(
+        IClusterStore store, ClusterConfig config, IReadOnlyList<string> more, CancellationToken cancellationToken)
     {
         var keys = new StoreKeys(config.Etcd.PrimaryKey);
         string[] small =
@@ -63,13 +67,17 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     /// <summary>The condition that a key still is as it was read.</summary>
     public StoreCondition Unchanged(string key) => StoreCondition.Unchanged(key, this[key]);
 
-    /// <summary>For an agent: deletes the suspensions whose time is over (<see cref="SuspensionEnd"/>), and returns the state without them.</summary>
+    /// <summary>
+    /// For an agent: deletes the suspensions whose time is over (<see cref="SuspensionEnd"/>), and returns the state without them.
+    /// </summary>
     public async Task<ClusterState> EndOverdueSuspensionsAsync(IClusterStore store, TimeProvider time, CancellationToken cancellationToken)
     {
         var standing = new List<StoreEntry>();
         foreach (var entry in snapshot.Entries)
         {
-            var until = entry.Key == StoreKeys.Suspended ? Suspension.FromJson(entry.Value)?.Until : IsSuspendedNode(entry) ? NodeSuspensions.FromJson(entry.Value)?.Until : null;
+            var until = entry.Key == StoreKeys.Suspended ? Suspension.FromJson(entry.Value)?.Until
+                : IsSuspendedNode(entry) ? NodeSuspensions.FromJson(entry.Value)?.Until
+                : null;
             if (!await SuspensionEnd.TryAsync(store, entry, until, time, cancellationToken))
             {
                 standing.Add(entry);

@@ -39,11 +39,15 @@ internal static class DaemonOrderRule
         var who = string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine})");
         return (daemon, kind) switch
         {
-            ({ State: not DaemonState.Running }, _) => Refused(Reason.PlanStale, $"{who} is {daemon.State}: only one that is Running is told anything"),
+            ({ State: not DaemonState.Running }, _) =>
+                Refused(Reason.PlanStale, $"{who} is {daemon.State}: only one that is Running is told anything"),
             ({ CanBeFollowed: false }, DaemonOrderKind.Upgrade or DaemonOrderKind.Rehearse) => Refused(
-                Reason.NotSupportedHere, $"{who} gives its sockets to nobody: set agent.handoff_directory in its configuration and restart it once"),
-            ({ CanBeFollowed: false }, DaemonOrderKind.Drain) => Refused(Reason.NotSupportedHere, $"{who} has no agent.handoff_directory and hears nothing but signals: stop it without a drain"),
-            ({ Unit: { } unit }, DaemonOrderKind.Stop or DaemonOrderKind.Drain) => Refused(Reason.NotSupportedHere, $"systemd would start {who} again: systemctl stop {unit} there ends it"),
+                Reason.NotSupportedHere,
+                $"{who} gives its sockets to nobody: set agent.handoff_directory in its configuration and restart it once"),
+            ({ CanBeFollowed: false }, DaemonOrderKind.Drain) => Refused(
+                Reason.NotSupportedHere, $"{who} has no agent.handoff_directory and hears nothing but signals: stop it without a drain"),
+            ({ Unit: { } unit }, DaemonOrderKind.Stop or DaemonOrderKind.Drain) =>
+                Refused(Reason.NotSupportedHere, $"systemd would start {who} again: systemctl stop {unit} there ends it"),
             _ => null,
         };
 

@@ -57,7 +57,9 @@ internal sealed partial class EngineJson : JsonSerializerContext
     }
 
     /// <summary>Reads a record that decides about leadership; null only when its key is absent.</summary>
-    /// <exception cref="PgClusterException"><see cref="PgCluster.Reason.NotSupportedHere"/>: the key exists and cannot be parsed.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="PgCluster.Reason.NotSupportedHere"/>: the key exists and cannot be parsed.
+    /// </exception>
     internal static T? ReadOrRefuse<T>(StoreEntry? entry, JsonTypeInfo<T> type)
         where T : class => entry is null ? null : Read(entry.Value, type) ?? throw new PgClusterException(
         PgCluster.Reason.NotSupportedHere,

@@ -12,12 +12,13 @@ internal sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, I
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.HealthReport);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static HealthReport? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.HealthReport) is { Observer.Length: > 0, Votes: not null } read ? read : null;
+    public static HealthReport? FromJson(string json) =>
+        EngineJson.Read(json, EngineJson.Default.HealthReport) is { Observer.Length: > 0, Votes: not null } read ? read : null;
 }
 
 /// <summary>
-/// What one observer saw of one node. Times are ages by the observer's own monotonic clock at the moment of writing, so that the clocks of two machines are
-/// never compared.
+/// What one observer saw of one node. Times are ages by the observer's own monotonic clock at the moment of writing, so that the clocks of
+/// two machines are never compared.
 /// </summary>
 /// <param name="AttemptAgeMs">Milliseconds since it last looked.</param>
 /// <param name="SuccessAgeMs">Milliseconds since it last saw the node well; null when it never did.</param>
@@ -27,4 +28,5 @@ internal sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, I
 /// <param name="LatencyMs">Milliseconds the last look took.</param>
 /// <param name="Detail">What the last look found, in words.</param>
 internal sealed record HealthVote(
-    string Node, double AttemptAgeMs, double? SuccessAgeMs, bool LocallyHealthy, bool Agent, bool Postgres, double LatencyMs, string Detail);
+    string Node, double AttemptAgeMs, double? SuccessAgeMs, bool LocallyHealthy, bool Agent, bool Postgres, double LatencyMs,
+    string Detail);

@@ -5,15 +5,16 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// The nodes that are out of service, as they stand in the store. One that was asked for a time is under a lease that nobody renews: it ends by the store's own clock, also when
-/// everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
+/// The nodes that are out of service, as they stand in the store. One that was asked for a time is under a lease that nobody renews: it
+/// ends by the store's own clock, also when everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
 /// </summary>
 internal static class NodeSuspensions
 {
     private static readonly TimeSpan LongestDrain = TimeSpan.FromDays(1);
 
     /// <summary>Every node out of service, by name.</summary>
-    public static async Task<IReadOnlyDictionary<string, NodeSuspension>> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
+    public static async Task<IReadOnlyDictionary<string, NodeSuspension>> ReadAsync(
+        IClusterStore store, CancellationToken cancellationToken) =>
         From((await store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken)).Entries);
 
     internal static Dictionary<string, NodeSuspension> From(IEnumerable<StoreEntry> entries) =>
@@ -96,21 +97,28 @@ internal static class NodeSuspensions
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                string.Create(CultureInfo.InvariantCulture, $"a drain can wait for 0 s to {LongestDrain.TotalHours} hours, not for {request.DrainTimeout.TotalSeconds:0.###} s"));
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"a drain can wait for 0 s to {LongestDrain.TotalHours} hours, not for {request.DrainTimeout.TotalSeconds:0.###} s"));
         }
 
         if (request.Limit is { } limit && (limit < TimeSpan.FromSeconds(1) || limit > LongestDrain))
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                string.Create(CultureInfo.InvariantCulture, $"a handover can be given 1 s to {LongestDrain.TotalHours} hours, not {limit.TotalSeconds:0.###} s"));
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"a handover can be given 1 s to {LongestDrain.TotalHours} hours, not {limit.TotalSeconds:0.###} s"));
         }
 
         if (request.Length is { } time && (time < TimeSpan.FromSeconds(1) || time > Suspension.Longest))
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                string.Create(CultureInfo.InvariantCulture, $"a node can be suspended for 1 s to {Suspension.Longest.TotalDays} days, or without an end, not for {time.TotalSeconds:0.###} s"));
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"a node can be suspended for 1 s to {Suspension.Longest.TotalDays} days, or without an end, "
+                        + $"not for {time.TotalSeconds:0.###} s"));
         }
     }
 

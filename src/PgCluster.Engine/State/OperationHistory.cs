@@ -2,7 +2,10 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>Reports as they stand in the history: JSON under a key that sorts by time. Whoever adds one takes away the oldest beyond <see cref="Most"/>.</summary>
+/// <summary>
+/// Reports as they stand in the history: JSON under a key that sorts by time. Whoever adds one takes away the oldest beyond
+/// <see cref="Most"/>.
+/// </summary>
 internal static class OperationHistory
 {
     /// <summary>How many reports are kept.</summary>
@@ -15,9 +18,12 @@ internal static class OperationHistory
         await TrimAsync(store, cancellationToken);
     }
 
-    /// <summary>Adds what every agent finds out by itself, unless one of them has: the first one's words stand. False when it was not this one.</summary>
+    /// <summary>
+    /// Adds what every agent finds out by itself, unless one of them has: the first one's words stand. False when it was not this one.
+    /// </summary>
     /// <param name="about">What tells it from others of its kind: a term and a cause.</param>
-    public static async Task<bool> AddOnceAsync(IClusterStore store, OperationReport report, string about, CancellationToken cancellationToken)
+    public static async Task<bool> AddOnceAsync(
+        IClusterStore store, OperationReport report, string about, CancellationToken cancellationToken)
     {
         var key = StoreKeys.Reported + report.Kind;
         var last = await store.GetAsync(key, cancellationToken);
@@ -28,7 +34,10 @@ internal static class OperationHistory
 
         var commit = await store.CommitAsync(
             [StoreCondition.Unchanged(key, last)],
-            [new StoreOperation.Put(key, about), new StoreOperation.Put(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }))],
+            [
+                new StoreOperation.Put(key, about),
+                new StoreOperation.Put(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }))
+            ],
             cancellationToken);
         await TrimAsync(store, cancellationToken);
         return commit.Succeeded;
@@ -50,7 +59,9 @@ internal static class OperationHistory
         }
     }
 
-    /// <summary>Adds a report as far as the store can be reached: the operation is over, and a store that is gone must not turn it into a failure.</summary>
+    /// <summary>
+    /// Adds a report as far as the store can be reached: the operation is over, and a store that is gone must not turn it into a failure.
+    /// </summary>
     public static async Task TryAddAsync(IClusterStore store, OperationReport report, TimeSpan timeout, TimeProvider time)
     {
         using var budget = new CancellationTokenSource(timeout, time);

@@ -81,5 +81,6 @@ internal sealed record PrimaryAddress(string Host, int Port)
         : string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}");
 
     // Names, IPv4, IPv6 and its zone; nothing that means something in a config file or a URI.
-    private static bool IsHostCharacter(char character) => char.IsAsciiLetterOrDigit(character) || character is '.' or '-' or '_' or ':' or '%';
+    private static bool IsHostCharacter(char character) =>
+        char.IsAsciiLetterOrDigit(character) || character is '.' or '-' or '_' or ':' or '%';
 }

@@ -19,5 +19,6 @@ internal sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, Me
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RoleRecord);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static RoleRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.RoleRecord) is { Roles: not null } read ? read : null;
+    public static RoleRecord? FromJson(string? json) =>
+        EngineJson.Read(json, EngineJson.Default.RoleRecord) is { Roles: not null } read ? read : null;
 }

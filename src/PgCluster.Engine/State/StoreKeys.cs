@@ -28,7 +28,9 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>There while the agents are to replace nobody by themselves; under a lease that nobody renews.</summary>
     public const string Suspended = "/suspended";
 
-    /// <summary>Prefix of the nodes that are out of service, each by name; under a lease that nobody renews where it ends by itself.</summary>
+    /// <summary>
+    /// Prefix of the nodes that are out of service, each by name; under a lease that nobody renews where it ends by itself.
+    /// </summary>
     public const string SuspendedNodes = "/suspended-nodes/";
 
     /// <summary>The current or last operation's decision.</summary>

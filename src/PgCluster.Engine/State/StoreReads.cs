@@ -29,5 +29,8 @@ internal static class StoreReads
 
     /// <summary>The latest report of every agent that runs.</summary>
     public static async Task<IReadOnlyList<NodeReport>> GetReportsAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        [.. (await store.ListAsync(StoreKeys.Nodes, cancellationToken)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()];
+        [
+            .. (await store.ListAsync(StoreKeys.Nodes, cancellationToken)).Entries.Select(e => NodeReport.FromJson(e.Value))
+                .OfType<NodeReport>()
+        ];
 }

@@ -5,8 +5,8 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// Suspends the automatic failover of a cluster and resumes it. What says so in the store is under a lease that nobody renews: it ends by the store's own clock, also when
-/// everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
+/// Suspends the automatic failover of a cluster and resumes it. What says so in the store is under a lease that nobody renews: it ends by
+/// the store's own clock, also when everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
 /// </summary>
 internal static class Suspension
 {
@@ -28,7 +28,8 @@ internal static class Suspension
         {
             throw new PgClusterException(
                 Reason.LockHeld,
-                $"{standing.Owner} has suspended {standing.Cluster} until {standing.Until.ToUniversalTime():u}: {standing.Why}. Ask before you change or end that; -Force, or --force, does it") { Target = standing.Cluster };
+                $"{standing.Owner} has suspended {standing.Cluster} until {standing.Until.ToUniversalTime():u}: {standing.Why}. "
+                    + $"Ask before you change or end that; -Force, or --force, does it") { Target = standing.Cluster };
         }
     }
 
@@ -37,15 +38,21 @@ internal static class Suspension
     /// <param name="length">For how long.</param>
     /// <param name="force">Whether it may take the place of somebody else's.</param>
     /// <param name="time">The clock of what people are shown.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended the cluster.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended the cluster.
+    /// </exception>
     public static async Task<ClusterSuspension> BeginAsync(
-        IClusterStore store, ClusterConfig config, string owner, string why, TimeSpan length, bool force, TimeProvider time, CancellationToken cancellationToken)
+        IClusterStore store, ClusterConfig config, string owner, string why, TimeSpan length, bool force, TimeProvider time,
+        CancellationToken cancellationToken)
     {
         if (length < TimeSpan.FromSeconds(1) || length > Longest)
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                string.Create(CultureInfo.InvariantCulture, $"a cluster can be suspended for 1 s to {Longest.TotalDays} days, not for {length.TotalSeconds:0.###} s: it would be forgotten"));
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"a cluster can be suspended for 1 s to {Longest.TotalDays} days, not for {length.TotalSeconds:0.###} s: "
+                        + $"it would be forgotten"));
         }
 
         var now = time.GetUtcNow();
@@ -84,10 +91,12 @@ internal static class Suspension
         {
             RefuseOthers(suspension, actor, force);
             var ended = await store.CommitAsync(
-                [new StoreCondition.ModRevisionIs(StoreKeys.Suspended, entry.ModRevision)], [new StoreOperation.Delete(StoreKeys.Suspended)], cancellationToken);
+                [new StoreCondition.ModRevisionIs(StoreKeys.Suspended, entry.ModRevision)],
+                [new StoreOperation.Delete(StoreKeys.Suspended)], cancellationToken);
             if (ended.Succeeded)
             {
-                await RecordAsync(store, config, OperationKinds.Resume, actor, $"ended what {suspension.Owner} had asked for: {suspension.Why}", time);
+                await RecordAsync(
+                    store, config, OperationKinds.Resume, actor, $"ended what {suspension.Owner} had asked for: {suspension.Why}", time);
                 return suspension;
             }
         }
@@ -112,15 +121,16 @@ internal static class Suspension
         return OperationHistory.TryAddAsync(store, report, config.Failover.UndoTimeout, time);
     }
 
-    private static string ToJson(ClusterSuspension suspension) => JsonSerializer.Serialize(suspension, EngineJson.Default.ClusterSuspension);
+    private static string ToJson(ClusterSuspension suspension) =>
+        JsonSerializer.Serialize(suspension, EngineJson.Default.ClusterSuspension);
 
     /// <summary>Reads what stands in the store; null when it is not that.</summary>
     internal static ClusterSuspension? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.ClusterSuspension);
 }
 
 /// <summary>
-/// Ends what was asked for until a time. As a rule etcd does, by the lease it stands under. But etcd gives every lease its whole length again when its own leader changes, and would go on for hours after
-/// the time that people are shown.
+/// Ends what was asked for until a time. As a rule etcd does, by the lease it stands under. But etcd gives every lease its whole length
+/// again when its own leader changes, and would go on for hours after the time that people are shown.
 /// </summary>
 internal static class SuspensionEnd
 {
@@ -133,10 +143,12 @@ internal static class SuspensionEnd
     public static bool IsOver(DateTimeOffset? until, DateTimeOffset now) => until + ClockMargin <= now;
 
     /// <summary>Deletes what is over, for every agent and client; true when it did.</summary>
-    internal static async Task<bool> TryAsync(IClusterStore store, StoreEntry entry, DateTimeOffset? until, TimeProvider time, CancellationToken cancellationToken) =>
+    internal static async Task<bool> TryAsync(
+        IClusterStore store, StoreEntry entry, DateTimeOffset? until, TimeProvider time, CancellationToken cancellationToken) =>
         IsOver(until, time.GetUtcNow())
 
         // As it was read: somebody may have asked for longer since.
         && (await store.CommitAsync(
-            [new StoreCondition.ModRevisionIs(entry.Key, entry.ModRevision)], [new StoreOperation.Delete(entry.Key)], cancellationToken)).Succeeded;
+            [new StoreCondition.ModRevisionIs(entry.Key, entry.ModRevision)], [new StoreOperation.Delete(entry.Key)],
+            cancellationToken)).Succeeded;
 }

@@ -4,8 +4,9 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Handoff.Linux;
 
 /// <summary>
-/// Where processes that follow one another find each other: <c>lock</c>, held by the one that takes over; <c>owner</c>, the id of the one that owns;
-/// <c>ID.sock</c>, on which each takes requests. Sockets are made under the lock only, and those of the dead removed, so nobody removes what another has just made.
+/// Where processes that follow one another find each other: <c>lock</c>, held by the one that takes over; <c>owner</c>, the id of the one
+/// that owns; <c>ID.sock</c>, on which each takes requests. Sockets are made under the lock only, and those of the dead removed, so nobody
+/// removes what another has just made.
 /// </summary>
 internal sealed class CoordinationDirectory(HandoffOptions options)
 {
@@ -35,7 +36,8 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
     {
         if (!Directory.Exists(_path))
         {
-            throw new HandoffException(HandoffError.DirectoryUnusable, $"The coordination directory '{_path}' is not there: make it, writable by this user only.");
+            throw new HandoffException(
+                HandoffError.DirectoryUnusable, $"The coordination directory '{_path}' is not there: make it, writable by this user only.");
         }
 
         for (var isFirst = true; ; isFirst = false)
@@ -58,7 +60,9 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
     /// <summary>Takes the lock when nobody has it; null when somebody does.</summary>
     public DirectoryLock? TryLock() => DirectoryLock.TryTake(LockPath);
 
-    /// <summary>Removes the sockets that dead processes left behind. Only under the lock: between bind and listen a living one's looks the same.</summary>
+    /// <summary>
+    /// Removes the sockets that dead processes left behind. Only under the lock: between bind and listen a living one's looks the same.
+    /// </summary>
     public void Sweep() => Guard(() =>
     {
         foreach (var socket in Directory.EnumerateFiles(_path, "*" + SocketSuffix).Where(UnixSockets.IsStale))
@@ -75,7 +79,8 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
         var path = SocketPath(options.Id);
         if (File.Exists(path))
         {
-            throw new HandoffException(HandoffError.IdInUse, $"A living process has the id '{options.Id}' in '{_path}': give this one another.");
+            throw new HandoffException(
+                HandoffError.IdInUse, $"A living process has the id '{options.Id}' in '{_path}': give this one another.");
         }
 
         var socket = UnixSockets.Listen(path, backlog: 16);
@@ -92,12 +97,14 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
     }
 
     /// <summary>
-    /// Removes this process's own socket. While it still listens: as long as it does, nobody else has this id, and what is removed is not another's.
+    /// Removes this process's own socket. While it still listens: as long as it does, nobody else has this id, and what is removed is not
+    /// another's.
     /// </summary>
     public void Unbind() => Guard(() => File.Delete(SocketPath(options.Id)));
 
     /// <summary>Connects to a process's socket; null when there is no such process any more.</summary>
-    public Task<Socket?> ConnectAsync(string id, CancellationToken cancellationToken) => UnixSockets.ConnectAsync(SocketPath(id), cancellationToken);
+    public Task<Socket?> ConnectAsync(string id, CancellationToken cancellationToken) =>
+        UnixSockets.ConnectAsync(SocketPath(id), cancellationToken);
 
     /// <summary>Id of the owner; null when there is none.</summary>
     /// <exception cref="HandoffException">DirectoryUnusable: the file cannot be read, or holds something else.</exception>
@@ -113,7 +120,8 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
         // Guessing that nobody owns could make a second owner.
         return IsValidId(owner)
             ? owner
-            : throw new HandoffException(HandoffError.DirectoryUnusable, $"'{OwnerPath}' does not hold an id: remove it when no process of this daemon runs.");
+            : throw new HandoffException(
+                HandoffError.DirectoryUnusable, $"'{OwnerPath}' does not hold an id: remove it when no process of this daemon runs.");
     }
 
     /// <summary>Writes who owns, whole or not at all. Only under the lock.</summary>
@@ -144,7 +152,8 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new HandoffException(HandoffError.DirectoryUnusable, $"The coordination directory '{_path}' cannot be used: {e.Message}", e);
+            throw new HandoffException(
+                HandoffError.DirectoryUnusable, $"The coordination directory '{_path}' cannot be used: {e.Message}", e);
         }
     }
 }

@@ -43,8 +43,8 @@ internal sealed class DescriptorHandle : SafeHandleMinusOneIsInvalid
     protected override bool ReleaseHandle() => Native.Close(handle) == 0;
 
     /// <summary>
-    /// Every copy has a number that no copy had before. .NET does not tell the kernel's event queue that it has closed a socket, and while another copy of
-    /// it is open the queue remembers the old one: a new copy under the same number could not be waited for (EEXIST).
+    /// Every copy has a number that no copy had before. .NET does not tell the kernel's event queue that it has closed a socket, and while
+    /// another copy of it is open the queue remembers the old one: a new copy under the same number could not be waited for (EEXIST).
     /// </summary>
     private static int Duplicate(SafeHandle handle)
     {

@@ -6,7 +6,10 @@ namespace PgCluster.Handoff.Linux;
 /// <summary>Bytes with a descriptor beside them, over a Unix socket (SCM_RIGHTS).</summary>
 internal static unsafe class DescriptorMessages
 {
-    /// <summary>Sends bytes and one descriptor. Returns how many bytes went, and with the first of them the descriptor; 0 when nothing can be sent now.</summary>
+    /// <summary>
+    /// Sends bytes and one descriptor. Returns how many bytes went, and with the first of them the descriptor; 0 when nothing can be sent
+    /// now.
+    /// </summary>
     /// <exception cref="SocketException">The connection is gone.</exception>
     public static int TrySend(SafeHandle socket, ReadOnlySpan<byte> data, SafeHandle descriptor)
     {
@@ -41,7 +44,9 @@ internal static unsafe class DescriptorMessages
         }
     }
 
-    /// <summary>Reads bytes that are there, and the descriptor that came with the first of them. Returns how many; 0 when there are none any more.</summary>
+    /// <summary>
+    /// Reads bytes that are there, and the descriptor that came with the first of them. Returns how many; 0 when there are none any more.
+    /// </summary>
     /// <exception cref="HandoffException">System: the kernel had to drop the descriptor.</exception>
     public static int Receive(SafeHandle socket, Span<byte> buffer, out DescriptorHandle? descriptor)
     {
@@ -68,7 +73,10 @@ internal static unsafe class DescriptorMessages
             if ((message.Flags & Native.ControlTruncated) != 0)
             {
                 descriptor?.Dispose();
-                throw new HandoffException(HandoffError.System, "A descriptor was lost on its way: this process may not have more of them open. Raise its limit (ulimit -n, LimitNOFILE).");
+                throw new HandoffException(
+                    HandoffError.System,
+                    "A descriptor was lost on its way: this process may not have more of them open. Raise its limit (ulimit -n, "
+                        + "LimitNOFILE).");
             }
 
             return (int)read;

@@ -15,7 +15,8 @@ internal sealed class DirectoryLock : IDisposable
     public static DirectoryLock? TryTake(string path)
     {
         // Not by FileShare.None, which an environment variable can switch off for a whole process.
-        var file = new DescriptorHandle(Native.Open(path, Native.ReadWriteCreateCloseOnExec, (int)(UnixFileMode.UserRead | UnixFileMode.UserWrite)));
+        var file = new DescriptorHandle(
+            Native.Open(path, Native.ReadWriteCreateCloseOnExec, (int)(UnixFileMode.UserRead | UnixFileMode.UserWrite)));
         if (file.IsInvalid)
         {
             throw new HandoffException(HandoffError.DirectoryUnusable, Native.LastError($"Cannot open '{path}'").Message);

@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace PgCluster.Handoff.Linux;
 
-/// <summary>The calls of the C library that .NET has no type for. Numbers are Linux's, the same on every architecture that .NET runs on.</summary>
+/// <summary>
+/// The calls of the C library that .NET has no type for. Numbers are Linux's, the same on every architecture that .NET runs on.
+/// </summary>
 internal static unsafe partial class Native
 {
     internal const int Interrupted = 4;
@@ -65,13 +67,15 @@ internal static unsafe partial class Native
     {
         // struct statx has one layout everywhere, unlike struct stat: 256 bytes.
         var answer = stackalloc byte[256];
-        return Statx(CurrentDirectory, path, DoNotFollow, StatxType, answer) == 0 && (*(ushort*)(answer + ModeOffset) & TypeMask) == TypeSocket;
+        return Statx(CurrentDirectory, path, DoNotFollow, StatxType, answer) == 0
+            && (*(ushort*)(answer + ModeOffset) & TypeMask) == TypeSocket;
     }
 
     /// <summary>The error of the last call, as an exception of this library.</summary>
     internal static HandoffException LastError(string what) => Error(what, Marshal.GetLastPInvokeError());
 
-    internal static HandoffException Error(string what, int error) => new(HandoffError.System, $"{what}: {Marshal.GetPInvokeErrorMessage(error)}.");
+    internal static HandoffException Error(string what, int error) =>
+        new(HandoffError.System, $"{what}: {Marshal.GetPInvokeErrorMessage(error)}.");
 
     [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Statx(int directory, string path, int flags, uint mask, byte* answer);

@@ -17,7 +17,9 @@ internal readonly record struct PeerCredentials(int ProcessId, uint UserId)
         return new PeerCredentials(MemoryMarshal.Read<int>(answer), MemoryMarshal.Read<uint>(answer[4..]));
     }
 
-    /// <summary>True for a process that this one may share its descriptors with: of the same user, or of root, who could take them anyway.</summary>
+    /// <summary>
+    /// True for a process that this one may share its descriptors with: of the same user, or of root, who could take them anyway.
+    /// </summary>
     /// <param name="ownUserId">User of this process.</param>
     public bool IsTrustedBy(uint ownUserId) => UserId == ownUserId || UserId == 0;
 }

@@ -12,8 +12,8 @@ internal static class UnixSockets
     private const int LongestPath = 107;
 
     /// <summary>
-    /// Listens on a path. The path outlives the socket: .NET's own way would delete it when the process that bound it lets go of the socket, while
-    /// its successor still listens there.
+    /// Listens on a path. The path outlives the socket: .NET's own way would delete it when the process that bound it lets go of the
+    /// socket, while its successor still listens there.
     /// </summary>
     /// <param name="path">The path; nothing may be there.</param>
     /// <param name="backlog">Connections that may wait to be accepted.</param>
@@ -74,7 +74,9 @@ internal static class UnixSockets
         }
     }
 
-    /// <summary>True for a socket that nobody listens on any more, as a process leaves behind that was killed. False for anything else.</summary>
+    /// <summary>
+    /// True for a socket that nobody listens on any more, as a process leaves behind that was killed. False for anything else.
+    /// </summary>
     public static bool IsStale(string path)
     {
         if (!Native.IsSocket(path) || Encoding.UTF8.GetByteCount(path) > LongestPath)
@@ -99,7 +101,9 @@ internal static class UnixSockets
     {
         if (Encoding.UTF8.GetByteCount(path) > LongestPath)
         {
-            throw new HandoffException(HandoffError.System, $"'{path}' is too long for a Unix socket, which takes at most {LongestPath} bytes: choose a shorter directory.");
+            throw new HandoffException(
+                HandoffError.System,
+                $"'{path}' is too long for a Unix socket, which takes at most {LongestPath} bytes: choose a shorter directory.");
         }
     }
 }

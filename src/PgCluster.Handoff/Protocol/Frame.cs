@@ -13,15 +13,17 @@ internal static class Frame
     public const int LongestMessage = (StateSnapshot.MaxBytes / 3 * 4) + 65536;
 
     /// <summary>
-    /// Lets the runtime compile what writes and reads messages. In a new process that takes longer than all the rest of a takeover: it is to be over before the
-    /// lock is taken, for which others wait.
+    /// Lets the runtime compile what writes and reads messages. In a new process that takes longer than all the rest of a takeover: it is
+    /// to be over before the lock is taken, for which others wait.
     /// </summary>
     public static void Prepare()
     {
         ReadOnlySpan<HandoffMessage> sent =
         [
-            new HandoffMessage.Hello("id", 0, 0), new HandoffMessage.Welcome("id", 0, [new("id", DescriptorKind.Listener, "")]), new HandoffMessage.State(0, []),
-            new HandoffMessage.Accepted(), new HandoffMessage.Descriptor("id"), new HandoffMessage.Ready(), new HandoffMessage.SteppingDown(),
+            new HandoffMessage.Hello("id", 0, 0), new HandoffMessage.Welcome("id", 0, [new("id", DescriptorKind.Listener, "")]),
+            new HandoffMessage.State(0, []),
+            new HandoffMessage.Accepted(), new HandoffMessage.Descriptor("id"), new HandoffMessage.Ready(),
+            new HandoffMessage.SteppingDown(),
         ];
         foreach (var message in sent)
         {
@@ -46,7 +48,8 @@ internal static class Frame
         var length = BinaryPrimitives.ReadUInt32BigEndian(header);
         return length is > 0 and <= LongestMessage
             ? (int)length
-            : throw new HandoffException(HandoffError.Protocol, $"The other process announced a message of {length} bytes; at most {LongestMessage} are possible.");
+            : throw new HandoffException(
+                HandoffError.Protocol, $"The other process announced a message of {length} bytes; at most {LongestMessage} are possible.");
     }
 
     /// <summary>The message that follows the length.</summary>
@@ -59,7 +62,8 @@ internal static class Frame
         }
         catch (Exception e) when (e is JsonException or NotSupportedException)
         {
-            throw new HandoffException(HandoffError.Protocol, $"The other process sent what is no message of this protocol: {e.Message}", e);
+            throw new HandoffException(
+                HandoffError.Protocol, $"The other process sent what is no message of this protocol: {e.Message}", e);
         }
     }
 }

@@ -23,12 +23,14 @@ internal sealed class HandoffChannel(Socket socket, TimeProvider timeProvider) :
     public async Task<HandoffMessage?> ReceiveAsync(CancellationToken cancellationToken)
     {
         var header = new byte[Frame.HeaderBytes];
-        return await FillAsync(header, cancellationToken).ConfigureAwait(false) ? await ReceiveBodyAsync(header, cancellationToken).ConfigureAwait(false) : null;
+        return await FillAsync(header, cancellationToken).ConfigureAwait(false)
+            ? await ReceiveBodyAsync(header, cancellationToken).ConfigureAwait(false)
+            : null;
     }
 
     /// <summary>
-    /// Sends one descriptor, with its id as a message of its own. Never more than one a message: a kernel takes a limited number, and what comes
-    /// together is hard to tell apart on a stream.
+    /// Sends one descriptor, with its id as a message of its own. Never more than one a message: a kernel takes a limited number, and what
+    /// comes together is hard to tell apart on a stream.
     /// </summary>
     /// <exception cref="SocketException">The other process is gone.</exception>
     /// <exception cref="HandoffException">System: the kernel does not pass it.</exception>
@@ -51,8 +53,11 @@ internal sealed class HandoffChannel(Socket socket, TimeProvider timeProvider) :
     }
 
     /// <summary>The next message, which has to be a descriptor's, with that descriptor; null when the other process is gone.</summary>
-    /// <exception cref="HandoffException">Protocol: it is another one, or comes alone. System: this process may not have more descriptors.</exception>
-    public async Task<(HandoffMessage.Descriptor Message, DescriptorHandle Handle)?> ReceiveDescriptorAsync(CancellationToken cancellationToken)
+    /// <exception cref="HandoffException">
+    /// Protocol: it is another one, or comes alone. System: this process may not have more descriptors.
+    /// </exception>
+    public async Task<(HandoffMessage.Descriptor Message, DescriptorHandle Handle)?> ReceiveDescriptorAsync(
+        CancellationToken cancellationToken)
     {
         // A look ahead waits for the first byte and leaves the descriptor that comes with it where it is.
         if (!await WaitAsync(cancellationToken).ConfigureAwait(false))

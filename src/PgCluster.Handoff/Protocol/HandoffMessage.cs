@@ -21,7 +21,8 @@ internal abstract record HandoffMessage
     internal sealed record Hello(string Id, uint Lowest, uint Highest, string? ApplicationVersion = null) : HandoffMessage;
 
     /// <summary>The owner's answer: the version that is spoken from here on, and what it is about to hand over.</summary>
-    internal sealed record Welcome(string Id, uint Version, IReadOnlyList<DescriptorInfo> Descriptors, string? ApplicationVersion = null) : HandoffMessage;
+    internal sealed record Welcome(string Id, uint Version, IReadOnlyList<DescriptorInfo> Descriptors, string? ApplicationVersion = null)
+        : HandoffMessage;
 
     /// <summary>Version 1, from the owner: what the application knows. Without a version and content it hands nothing over.</summary>
     internal sealed record State(int? Version = null, byte[]? Content = null) : HandoffMessage;

@@ -1,8 +1,8 @@
 namespace PgCluster.Handoff.Protocol;
 
 /// <summary>
-/// The versions of the protocol that a process speaks. 0: descriptors, and a ready that is answered. 1: the application's version and state as well.
-/// Two processes speak the highest version that both know.
+/// The versions of the protocol that a process speaks. 0: descriptors, and a ready that is answered. 1: the application's version and state
+/// as well. Two processes speak the highest version that both know.
 /// </summary>
 /// <param name="Lowest">The lowest.</param>
 /// <param name="Highest">The highest.</param>

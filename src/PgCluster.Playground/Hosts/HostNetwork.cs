@@ -4,9 +4,10 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Playground.Hosts;
 
 /// <summary>
-/// Hosts on this machine: each is a set of namespaces (network, mounts, host name, IPC, process ids) and hangs by one cable on a bridge that stands in a
-/// namespace of its own, from which no way leads out unless this machine is connected. All of it lives as long as its processes and leaves nothing behind but a directory. Addresses are of
-/// 198.18.0.0/24, a network that is reserved for tests (RFC 2544). For root only.
+/// Hosts on this machine: each is a set of namespaces (network, mounts, host name, IPC, process ids) and hangs by one cable on a bridge
+/// that stands in a namespace of its own, from which no way leads out unless this machine is connected. All of it lives as long as its
+/// processes and leaves nothing behind but a directory. Addresses are of 198.18.0.0/24, a network that is reserved for tests (RFC 2544).
+/// For root only.
 /// </summary>
 internal sealed class HostNetwork
 {
@@ -54,11 +55,12 @@ internal sealed class HostNetwork
     internal ProcessIdentity Hub => _state.Hub!.Identity;
 
     /// <summary>Variables of every process of the set.</summary>
-    internal IReadOnlyDictionary<string, string?> Environment => new Dictionary<string, string?> { [HostNetworkRemoval.Marker] = _state.Id };
+    internal IReadOnlyDictionary<string, string?> Environment =>
+        new Dictionary<string, string?> { [HostNetworkRemoval.Marker] = _state.Id };
 
     /// <summary>Makes the bridge, after having taken away what makers that are gone left behind.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, also where namespaces are forbidden; <see cref="Reason.AccessDenied"/>;
-    /// <see cref="Reason.MissingProgram"/>; <see cref="Reason.InvalidArgument"/>.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, also where namespaces are forbidden;
+    /// <see cref="Reason.AccessDenied"/>; <see cref="Reason.MissingProgram"/>; <see cref="Reason.InvalidArgument"/>.</exception>
     internal static async Task<HostNetwork> CreateAsync(HostNetworkOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
         HostRequirements.Check();
@@ -96,7 +98,9 @@ internal sealed class HostNetwork
         }
     }
 
-    /// <summary>Adds a host and switches it on. What it has written is kept when it is switched off, but not when the set is taken away.</summary>
+    /// <summary>
+    /// Adds a host and switches it on. What it has written is kept when it is switched off, but not when the set is taken away.
+    /// </summary>
     internal async Task<NamespaceHost> AddAsync(HostOptions options, CancellationToken cancellationToken)
     {
         PlaygroundName.Validate(options.Name);
@@ -116,15 +120,16 @@ internal sealed class HostNetwork
     }
 
     /// <summary>
-    /// Connects the network that this process is in: every program there reaches the hosts, and they reach it. The cable goes with the bridge.
-    /// Only one set at a time can be connected.
+    /// Connects the network that this process is in: every program there reaches the hosts, and they reach it. The cable goes with the
+    /// bridge. Only one set at a time can be connected.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: the addresses are taken.</exception>
     internal async Task ConnectAsync(CancellationToken cancellationToken)
     {
         await ThrowIfTakenAsync(Time, cancellationToken);
         await RunAtHubAsync(
-            "ip", "link", "add", MachinePort, "type", "veth", "peer", "name", MachineInterface, "netns", System.Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
+            "ip", "link", "add", MachinePort, "type", "veth", "peer", "name", MachineInterface, "netns",
+            System.Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
         lock (_gate)
         {
             _state = _state with { IsConnected = true };
@@ -132,9 +137,13 @@ internal sealed class HostNetwork
         }
 
         await RunAtHubAsync("ip", "link", "set", MachinePort, "master", "br0", "up");
-        foreach (string[] arguments in new[] { new[] { "address", "add", MachineAddress + "/24", "dev", MachineInterface }, ["link", "set", MachineInterface, "up"] })
+        foreach (string[] arguments in new[]
         {
-            await ProgramRunner.RunCheckedAsync(new ProgramCommand("ip", arguments), Reason.PlaygroundFailed, Budget, Time, cancellationToken);
+            new[] { "address", "add", MachineAddress + "/24", "dev", MachineInterface }, ["link", "set", MachineInterface, "up"]
+        })
+        {
+            await ProgramRunner.RunCheckedAsync(
+                new ProgramCommand("ip", arguments), Reason.PlaygroundFailed, Budget, Time, cancellationToken);
         }
     }
 
@@ -143,12 +152,14 @@ internal sealed class HostNetwork
     internal static async Task ThrowIfTakenAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var routes = await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand("ip", ["-4", "-oneline", "route", "show", "root", Reserved]), Reason.PlaygroundFailed, Budget, time, cancellationToken);
+            new ProgramCommand("ip", ["-4", "-oneline", "route", "show", "root", Reserved]), Reason.PlaygroundFailed, Budget, time,
+            cancellationToken);
         if (routes.Trim() is { Length: > 0 } taken)
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"The hosts would have addresses of {Network}, and this machine has a use for those already (ip route: {taken.Split('\n')[0].Trim()}): remove the playground or test that made it, or take that route away.")
+                $"The hosts would have addresses of {Network}, and this machine has a use for those already (ip route: "
+                    + $"{taken.Split('\n')[0].Trim()}): remove the playground or test that made it, or take that route away.")
             {
                 Target = Network,
             };
@@ -158,7 +169,10 @@ internal sealed class HostNetwork
     /// <summary>Directory of a host's disk, whether it is there yet or not.</summary>
     internal string DiskOf(string host) => Path.Combine(Root, host);
 
-    /// <summary>The same command, run in the bridge's namespace, from where every host and every disk can be reached. The directory it starts in is the root.</summary>
+    /// <summary>
+    /// The same command, run in the bridge's namespace, from where every host and every disk can be reached. The directory it starts in is
+    /// the root.
+    /// </summary>
     internal ProgramCommand AtHub(ProgramCommand command) => At(Hub, command);
 
     /// <inheritdoc cref="AtHub"/>
@@ -177,7 +191,8 @@ internal sealed class HostNetwork
 
     /// <summary>Runs a program to its end in the bridge's namespace.</summary>
     internal Task RunAtHubAsync(string program, params string[] arguments) => ProgramRunner.RunCheckedAsync(
-        AtHub(new ProgramCommand(program, arguments) { Environment = Environment }), Reason.PlaygroundFailed, Budget, Time, CancellationToken.None);
+        AtHub(new ProgramCommand(program, arguments) { Environment = Environment }), Reason.PlaygroundFailed, Budget, Time,
+        CancellationToken.None);
 
     /// <summary>Writes down the first process of a host, or that it has none any more.</summary>
     internal void Save(NamespaceHost host, ProcessIdentity? init)
@@ -185,12 +200,16 @@ internal sealed class HostNetwork
         lock (_gate)
         {
             var others = _state.Inits.Where(other => other.Name != host.Name);
-            _state = _state with { Inits = init is { } process ? [.. others, HostNetworkState.HostProcess.Of(host.Name, process)] : [.. others] };
+            _state = _state with
+            {
+                Inits = init is { } process ? [.. others, HostNetworkState.HostProcess.Of(host.Name, process)] : [.. others]
+            };
             _state.Save(Root);
         }
     }
 
-    internal static string BaseDirectory(HostNetworkOptions options) => Path.GetFullPath(options.BaseDirectory ?? "/var/tmp/pgcluster-hosts");
+    internal static string BaseDirectory(HostNetworkOptions options) =>
+        Path.GetFullPath(options.BaseDirectory ?? "/var/tmp/pgcluster-hosts");
 
     private async Task StartHubAsync(CancellationToken cancellationToken)
     {
@@ -220,7 +239,8 @@ internal sealed class HostNetwork
             }
         }
 
-        throw new PgClusterException(Reason.NotSupportedHere, $"Namespaces or bridges cannot be made on this machine: {LogTail.Read(log)}") { Target = Name };
+        throw new PgClusterException(
+            Reason.NotSupportedHere, $"Namespaces or bridges cannot be made on this machine: {LogTail.Read(log)}") { Target = Name };
     }
 }
 

@@ -4,8 +4,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Playground.Hosts;
 
 /// <summary>
-/// Takes a set of hosts away. Ends the processes that were written down, by id and moment of start, whatever runs in their namespaces of process
-/// ids, and what bears the set's mark; interfaces, bridge and disks go with the last of them.
+/// Takes a set of hosts away. Ends the processes that were written down, by id and moment of start, whatever runs in their namespaces of
+/// process ids, and what bears the set's mark; interfaces, bridge and disks go with the last of them.
 /// </summary>
 internal static class HostNetworkRemoval
 {
@@ -28,7 +28,8 @@ internal static class HostNetworkRemoval
     }
 
     /// <summary>Takes away every set below a directory whose maker is gone without having done so. Returns their names.</summary>
-    internal static async Task<IReadOnlyList<string>> RunAbandonedAsync(string baseDirectory, TimeProvider time, CancellationToken cancellationToken)
+    internal static async Task<IReadOnlyList<string>> RunAbandonedAsync(
+        string baseDirectory, TimeProvider time, CancellationToken cancellationToken)
     {
         var gone = new List<string>();
         foreach (var root in Directory.Exists(baseDirectory) ? Directory.GetDirectories(baseDirectory) : [])
@@ -53,9 +54,11 @@ internal static class HostNetworkRemoval
 
         if (state is { IsConnected: true, Hub.Identity: { IsRunning: true } hub })
         {
-            // The kernel takes the cable away with the dead namespace, but only when it has time for it; the next set is to have it at once.
+            // The kernel takes the cable away with the dead namespace, but only when it has time for it; the next set is to have it at
+            // once.
             await ProgramRunner.RunAsync(
-                HostNetwork.At(hub, new ProgramCommand("ip", ["link", "delete", HostNetwork.MachinePort])), KillGrace, time, cancellationToken);
+                HostNetwork.At(hub, new ProgramCommand("ip", ["link", "delete", HostNetwork.MachinePort])), KillGrace, time,
+                cancellationToken);
         }
 
         state.Hub?.Identity.Signal(UnixSignal.Kill);
@@ -66,7 +69,8 @@ internal static class HostNetworkRemoval
             {
                 throw new PgClusterException(
                     Reason.PlaygroundFailed,
-                    $"Of the hosts {state.Name}, these processes still run after SIGKILL: {string.Join(", ", left.Select(p => p.Pid.ToString(CultureInfo.InvariantCulture)))}.")
+                    $"Of the hosts {state.Name}, these processes still run after SIGKILL: "
+                        + $"{string.Join(", ", left.Select(p => p.Pid.ToString(CultureInfo.InvariantCulture)))}.")
                 {
                     Target = state.Name,
                 };
@@ -83,7 +87,8 @@ internal static class HostNetworkRemoval
 
     private static List<ProcessIdentity> Left(HostNetworkState state) =>
     [
-        .. state.Inits.Append(state.Hub).OfType<HostNetworkState.HostProcess>().Select(process => process.Identity).Where(process => process.IsRunning),
+        .. state.Inits.Append(state.Hub).OfType<HostNetworkState.HostProcess>().Select(process => process.Identity)
+            .Where(process => process.IsRunning),
         .. ProcessStat.AllPids().Where(pid => pid != Environment.ProcessId && ProcessStat.HasEnvironment(pid, Marker, state.Id))
             .Select(ProcessIdentity.Find).OfType<ProcessIdentity>(),
     ];

@@ -38,7 +38,9 @@ internal sealed record HostNetworkState
             using var file = File.OpenRead(Path.Combine(directory, FileName));
 
             // Its processes are ended and entered by root: what another user wrote is not believed.
-            return OsAccount.OwnerOf(file) == OsAccount.CurrentUserId ? JsonSerializer.Deserialize(file, PlaygroundJson.Default.HostNetworkState) : null;
+            return OsAccount.OwnerOf(file) == OsAccount.CurrentUserId
+                ? JsonSerializer.Deserialize(file, PlaygroundJson.Default.HostNetworkState)
+                : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
         {

@@ -27,14 +27,18 @@ internal static class HostProcesses
     internal static ProcessIdentity? Find(string space, int innerPid) =>
         In(space).Where(process => InnerPid(process.Pid) == innerPid).Select(process => (ProcessIdentity?)process).FirstOrDefault();
 
-    /// <summary>The postmaster among the processes of a host: the one of PostgreSQL whose parent is none; null when there is none.</summary>
+    /// <summary>
+    /// The postmaster among the processes of a host: the one of PostgreSQL whose parent is none; null when there is none.
+    /// </summary>
     internal static ProcessIdentity? PostmasterOf(IEnumerable<ProcessIdentity> processes) => processes
-        .Where(process => ProcessStat.Read(process.Pid) is { Command: "postgres" } stat && ProcessStat.Read(stat.ParentPid)?.Command != "postgres")
+        .Where(process =>
+            ProcessStat.Read(process.Pid) is { Command: "postgres" } stat && ProcessStat.Read(stat.ParentPid)?.Command != "postgres")
         .Select(process => (ProcessIdentity?)process).FirstOrDefault();
 
     /// <summary>The process that this one started, of which there is one; null before and after.</summary>
     internal static ProcessIdentity? OnlyChildOf(int pid) =>
-        ProcessStat.AllPids().Where(child => ProcessStat.Read(child)?.ParentPid == pid).Select(ProcessIdentity.Find).FirstOrDefault(child => child is not null);
+        ProcessStat.AllPids().Where(child => ProcessStat.Read(child)?.ParentPid == pid).Select(ProcessIdentity.Find)
+            .FirstOrDefault(child => child is not null);
 
     private static int InnerPid(int pid)
     {
@@ -43,7 +47,9 @@ internal static class HostProcesses
             // One number for each namespace, the innermost last.
             var line = File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/status"))
                 .FirstOrDefault(candidate => candidate.StartsWith("NSpid:", StringComparison.Ordinal));
-            return line is null ? 0 : int.Parse(line.Split('\t', ' ', StringSplitOptions.RemoveEmptyEntries)[^1], CultureInfo.InvariantCulture);
+            return line is null
+                ? 0
+                : int.Parse(line.Split('\t', ' ', StringSplitOptions.RemoveEmptyEntries)[^1], CultureInfo.InvariantCulture);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -4,11 +4,16 @@ namespace PgCluster.Playground.Hosts;
 internal static class HostRequirements
 {
     private static readonly (string Program, string Package)[] Programs =
-        [("ip", "iproute2"), ("unshare", "util-linux"), ("nsenter", "util-linux"), ("setsid", "util-linux"), ("setpriv", "util-linux"), ("mount", "mount")];
+        [
+            ("ip", "iproute2"), ("unshare", "util-linux"), ("nsenter", "util-linux"), ("setsid", "util-linux"), ("setpriv", "util-linux"),
+            ("mount", "mount")
+        ];
 
     private static readonly string[] Directories = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
-    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>.
+    /// </exception>
     internal static void Check()
     {
         if (!OperatingSystem.IsLinux())
@@ -18,7 +23,8 @@ internal static class HostRequirements
 
         if (!OsAccount.IsRoot)
         {
-            throw new PgClusterException(Reason.AccessDenied, "Hosts are made of namespaces and network interfaces: only root may make them.");
+            throw new PgClusterException(
+                Reason.AccessDenied, "Hosts are made of namespaces and network interfaces: only root may make them.");
         }
 
         foreach (var (program, package) in Programs)
@@ -26,7 +32,8 @@ internal static class HostRequirements
             if (!Directories.Any(directory => File.Exists(Path.Combine(directory, program))))
             {
                 throw new PgClusterException(
-                    Reason.MissingProgram, $"The program '{program}' is not installed; on Debian and Ubuntu it is in the package '{package}'.")
+                    Reason.MissingProgram,
+                    $"The program '{program}' is not installed; on Debian and Ubuntu it is in the package '{package}'.")
                 {
                     Target = program,
                 };

@@ -3,7 +3,9 @@ namespace PgCluster.Playground.Hosts;
 /// <summary>The shell scripts that run as the first process of a set's hub and of each host.</summary>
 internal static class HostScripts
 {
-    /// <summary>Of the hub: a bridge without a way out of its namespace. Argument: its address with the length of the network's prefix.</summary>
+    /// <summary>
+    /// Of the hub: a bridge without a way out of its namespace. Argument: its address with the length of the network's prefix.
+    /// </summary>
     internal const string Hub = """
         set -e
         ip link set lo up
@@ -15,7 +17,8 @@ internal static class HostScripts
 
     /// <summary>
     /// Of a host: its name, its own /run, /dev/shm and what else is named. It reaps whatever loses its parent: a zombie would
-    /// be taken for a postmaster that lives. Arguments: the name, the directories that are empty, an empty word, then source and place of each mount.
+    /// be taken for a postmaster that lives. Arguments: the name, the directories that are empty, an empty word, then source and place of
+    /// each mount.
     /// </summary>
     internal const string Init = """
         set -e

@@ -3,7 +3,9 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Playground.Hosts;
 
-/// <summary>A service of a host. One with a delay is started again whenever it ends, as systemd does with Restart=always and KillMode=process.</summary>
+/// <summary>
+/// A service of a host. One with a delay is started again whenever it ends, as systemd does with Restart=always and KillMode=process.
+/// </summary>
 /// <param name="name">Its name, unique among the hosts.</param>
 /// <param name="host">Where it runs.</param>
 /// <param name="command">What it runs.</param>
@@ -45,7 +47,8 @@ internal sealed class HostUnit(string name, NamespaceHost host, ProgramCommand c
 
         return stat.Command != Shell
             ? started
-            : ProcessStat.AllPids().Where(pid => ProcessStat.Read(pid) is { Command: not ("sleep" or Shell) } child && child.ParentPid == started.Pid)
+            : ProcessStat.AllPids()
+                .Where(pid => ProcessStat.Read(pid) is { Command: not ("sleep" or Shell) } child && child.ParentPid == started.Pid)
                 .Select(ProcessIdentity.Find).FirstOrDefault(process => process is not null);
     }
 }

@@ -44,7 +44,8 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
 
     /// <summary>Runs a program in it to its end and returns its output.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>: its exit code is not 0.</exception>
-    internal Task<string> RunAsync(ProgramCommand command, CancellationToken cancellationToken) => RunAsync(command, Budget, cancellationToken);
+    internal Task<string> RunAsync(ProgramCommand command, CancellationToken cancellationToken) =>
+        RunAsync(command, Budget, cancellationToken);
 
     /// <summary>As <see cref="RunAsync(ProgramCommand, CancellationToken)"/>, for one that may take longer than 20 s.</summary>
     internal Task<string> RunAsync(ProgramCommand command, TimeSpan budget, CancellationToken cancellationToken) =>
@@ -56,7 +57,8 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
     /// <param name="owner">Who owns it; null for root.</param>
     /// <param name="mode">Its permissions, in octal.</param>
     internal Task WriteAsync(string path, string content, OsAccount? owner, string mode, CancellationToken cancellationToken) => RunAsync(
-        new ProgramCommand("/bin/sh", ["-ec", HostScripts.Write, "write", path, mode]) { Account = owner, Input = content }, cancellationToken);
+        new ProgramCommand("/bin/sh", ["-ec", HostScripts.Write, "write", path, mode]) { Account = owner, Input = content },
+        cancellationToken);
 
     /// <summary>Starts a program in it, in a session of its own, and returns when it runs.</summary>
     /// <param name="command">What to start, as root or as its account.</param>
@@ -65,10 +67,15 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
     internal async Task<ProcessIdentity> StartAsync(ProgramCommand command, string logFile, CancellationToken cancellationToken)
     {
         var number = await RunAsync(
-            command with { FileName = "/bin/sh", Arguments = ["-c", HostScripts.Start, "start", logFile, command.FileName, .. command.Arguments] },
+            command with
+            {
+                FileName = "/bin/sh",
+                Arguments = ["-c", HostScripts.Start, "start", logFile, command.FileName, .. command.Arguments]
+            },
             cancellationToken);
         return HostProcesses.Find(Space, int.Parse(number, CultureInfo.InvariantCulture)) ?? throw new PgClusterException(
-            Reason.PlaygroundFailed, $"{command.FileName} ended at once on {Name}. Its log says:\n{LogTail.Read(logFile)}") { Target = Name };
+            Reason.PlaygroundFailed,
+            $"{command.FileName} ended at once on {Name}. Its log says:\n{LogTail.Read(logFile)}") { Target = Name };
     }
 
     /// <summary>Creates its namespaces and its cable. Nothing runs in it yet.</summary>
@@ -80,7 +87,8 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
                 "unshare",
                 [
                     "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc", "--",
-                    "/bin/sh", "-c", HostScripts.Init, "init", Name, .. options.PrivateDirectories, "", .. options.Mounts.SelectMany(mount => new[] { mount.Source, mount.Target }),
+                    "/bin/sh", "-c", HostScripts.Init, "init", Name, .. options.PrivateDirectories, "",
+                    .. options.Mounts.SelectMany(mount => new[] { mount.Source, mount.Target }),
                 ])
             {
                 Environment = network.Environment,
@@ -89,11 +97,14 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
             log, cancellationToken);
         var init = await UntilAsync(() => HostProcesses.OnlyChildOf(unshare.Id), log, cancellationToken);
         network.Save(this, init);
-        await UntilAsync(() => File.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{init.Pid}/root/run/host-is-up")) ? init : null, log, cancellationToken);
+        await UntilAsync(
+            () => File.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{init.Pid}/root/run/host-is-up")) ? init : null, log,
+            cancellationToken);
         Space = HostProcesses.NamespaceOf(init.Pid)!;
         Init = init;
         await network.RunAtHubAsync(
-            "ip", "link", "add", Port, "type", "veth", "peer", "name", "eth0", "address", Mac, "netns", init.Pid.ToString(CultureInfo.InvariantCulture));
+            "ip", "link", "add", Port, "type", "veth", "peer", "name", "eth0", "address", Mac, "netns",
+            init.Pid.ToString(CultureInfo.InvariantCulture));
         await RunAsync(new ProgramCommand("ip", ["address", "add", Address + "/24", "dev", "eth0"]), cancellationToken);
         await RunAsync(new ProgramCommand("ip", ["link", "set", "eth0", "up"]), cancellationToken);
         await network.RunAtHubAsync("ip", "link", "set", Port, "master", "br0", "up");
@@ -149,6 +160,8 @@ internal sealed record HostOptions(string Name)
 }
 
 /// <summary>What a host has in the place of a file or directory of this machine.</summary>
-/// <param name="Source">The host's own; a directory that is missing is made, with the owner and the permissions of the one whose place it takes.</param>
+/// <param name="Source">
+/// The host's own; a directory that is missing is made, with the owner and the permissions of the one whose place it takes.
+/// </param>
 /// <param name="Target">The place: there has to be such a file or directory on this machine.</param>
 internal sealed record HostMount(string Source, string Target);

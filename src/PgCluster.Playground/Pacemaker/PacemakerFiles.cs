@@ -106,8 +106,9 @@ internal static class PacemakerFiles
                             ("rep_mode", "sync"),
                             ("node_list", string.Join(' ', state.Servers.Select(server => server.Name))),
                             ("master_ip", string.Join(',', state.Servers.Select(server => server.Host))),
-                            ("primary_conninfo_opt", "target_session_attrs=primary connect_timeout=2 keepalives_idle=5 keepalives_interval=1 keepalives_count=3"
-                                + (state.Password is null ? "" : $" passfile={paths.Cluster.Passwords}")),
+                            ("primary_conninfo_opt",
+                                "target_session_attrs=primary connect_timeout=2 keepalives_idle=5 keepalives_interval=1 keepalives_count=3"
+                                    + (state.Password is null ? "" : $" passfile={paths.Cluster.Passwords}")),
                             ("repuser", PlaygroundFiles.ReplicationUser),
                             ("tmpdir", paths.TemporaryDirectory),
                             ("logfile", paths.ServerLog)),
@@ -134,7 +135,8 @@ internal static class PacemakerFiles
         : line.EndsWith(':') ? line + user
         : $"{line},{user}"));
 
-    private static XElement Attributes(string element, string id, params (string Name, string Value)[] pairs) => new(element, new XAttribute("id", id), Pairs(id, pairs));
+    private static XElement Attributes(string element, string id, params (string Name, string Value)[] pairs) =>
+        new(element, new XAttribute("id", id), Pairs(id, pairs));
 
     private static IEnumerable<XElement> Pairs(string id, params (string Name, string Value)[] pairs) => pairs.Select(pair => new XElement(
         "nvpair", new XAttribute("id", $"{id}-{pair.Name}"), new XAttribute("name", pair.Name), new XAttribute("value", pair.Value)));

@@ -7,12 +7,14 @@ using PgCluster.Playground.Hosts;
 namespace PgCluster.Playground.Pacemaker;
 
 /// <summary>
-/// A cluster that Pacemaker holds together, on hosts of its own: Corosync, Pacemaker, PostgreSQL under ocf:heartbeat:pgsql and PgBouncer on each database host, etcd on the first of them, PgBouncer on the
-/// application's. Everything is reached through the hosts themselves, so it can be used from any network and mount namespace.
+/// A cluster that Pacemaker holds together, on hosts of its own: Corosync, Pacemaker, PostgreSQL under ocf:heartbeat:pgsql and PgBouncer on
+/// each database host, etcd on the first of them, PgBouncer on the application's. Everything is reached through the hosts themselves, so it
+/// can be used from any network and mount namespace.
 /// </summary>
 internal sealed class PacemakerHosts
 {
-    private const UnixFileMode ReadableByAll = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
+    private const UnixFileMode ReadableByAll = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead
+        | UnixFileMode.OtherRead;
     private const double RestartDelay = 1;
 
     // As their systemd units have it.
@@ -114,7 +116,8 @@ internal sealed class PacemakerHosts
                 var roles = PacemakerRoles.Of(await ReadAsync(host, cancellationToken));
                 amiss = string.Join("; ", roles.Servers.Select(server => $"{server.Node.Name}: {server.Evidence}"));
                 return roles.Servers.Count == DatabaseHosts.Count && roles.Primary is not null && roles.Synchronous is not null
-                    && roles.Servers.All(server => server.Role == NodeRole.Primary || server.SyncState is SyncState.Sync or SyncState.Potential or SyncState.Async)
+                    && roles.Servers.All(server =>
+                        server.Role == NodeRole.Primary || server.SyncState is SyncState.Sync or SyncState.Potential or SyncState.Async)
                     ? (roles, "")
                     : (null, amiss);
             }
@@ -135,12 +138,16 @@ internal sealed class PacemakerHosts
 
     /// <summary>Runs a program on a host as root and returns its output.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>: its exit code is not 0.</exception>
-    internal static Task<string> RunAsync(NamespaceHost host, string program, IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
+    internal static Task<string> RunAsync(
+        NamespaceHost host, string program, IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
         host.RunAsync(new ProgramCommand(program, arguments) { WorkingDirectory = "/" }, cancellationToken);
 
     /// <summary>What was started, to be written down.</summary>
     internal IReadOnlyList<PlaygroundState.StartedProcess> Processes() =>
-        [.. _units.Where(unit => unit.Started is not null).Select(unit => new PlaygroundState.StartedProcess(unit.Name, unit.Started!.Value.Pid, unit.Started.Value.StartTicks, unit.LogFile))];
+        [
+            .. _units.Where(unit => unit.Started is not null).Select(
+                unit => new PlaygroundState.StartedProcess(unit.Name, unit.Started!.Value.Pid, unit.Started.Value.StartTicks, unit.LogFile))
+        ];
 
     /// <summary>The groups as the hosts know them.</summary>
     private string Groups => Path.Combine(Network.Root, "group");
@@ -157,13 +164,16 @@ internal sealed class PacemakerHosts
     {
         string[] names = [.. Enumerable.Range(1, _options.Nodes).Select(NodeName), "app"];
         string[] directories = [Paths.Cluster.Root, Paths.Cluster.Sockets, Paths.Own, Paths.Logs, Paths.OwnLogs];
-        foreach (var directory in directories.Concat(names.Select(name => Path.Combine(Paths.Logs, name))).Concat(names.Select(Paths.Cluster.Of)))
+        foreach (var directory in directories.Concat(names.Select(name => Path.Combine(Paths.Logs, name)))
+            .Concat(names.Select(Paths.Cluster.Of)))
         {
             _home.Make(directory);
         }
 
         // In the hosts' own directory, which is root's: root reads them.
-        DurableFile.Write(Groups, PacemakerFiles.WithMember(File.ReadAllText(PacemakerPaths.GroupFile), PacemakerPrograms.Group, Account.Name), ReadableByAll);
+        DurableFile.Write(
+            Groups, PacemakerFiles.WithMember(File.ReadAllText(PacemakerPaths.GroupFile), PacemakerPrograms.Group, Account.Name),
+            ReadableByAll);
         if (OcfFunctions.Repair(File.ReadAllText(OcfFunctions.Installed)) is { } repaired)
         {
             DurableFile.Write(Functions, repaired, ReadableByAll);
@@ -194,7 +204,8 @@ internal sealed class PacemakerHosts
         Application = await AddAsync("app", _ => [], cancellationToken);
         State = State with
         {
-            Servers = [.. hosts.Select(host => new PlaygroundState.Server(host.Name, ServerPort, AgentPort, HttpPort) { Host = host.Address })],
+            Servers =
+                [.. hosts.Select(host => new PlaygroundState.Server(host.Name, ServerPort, AgentPort, HttpPort) { Host = host.Address })],
             Etcd = [.. hosts.Take(_options.EtcdMembers).Select((host, i) => new PlaygroundState.EtcdMember(
                 string.Create(CultureInfo.InvariantCulture, $"etcd{i + 1}"), 2379, 2380) { Host = host.Address })],
             Poolers =
@@ -205,20 +216,21 @@ internal sealed class PacemakerHosts
         };
     }
 
-    private Task<NamespaceHost> AddAsync(string name, Func<string, IReadOnlyList<HostMount>> mounts, CancellationToken cancellationToken) => Network.AddAsync(
-        new HostOptions(name)
-        {
-            DiskMegabytes = _options.DiskMegabytes,
-            DiskOwner = Account,
-            PrivateDirectories = [Paths.Cluster.Sockets],
-            Mounts =
-            [
-                .. mounts(Network.DiskOf(name)),
-                new(Path.Combine(Paths.Logs, name), Paths.OwnLogs),
-                new(Groups, PacemakerPaths.GroupFile),
-            ],
-        },
-        cancellationToken);
+    private Task<NamespaceHost> AddAsync(string name, Func<string, IReadOnlyList<HostMount>> mounts, CancellationToken cancellationToken) =>
+        Network.AddAsync(
+            new HostOptions(name)
+            {
+                DiskMegabytes = _options.DiskMegabytes,
+                DiskOwner = Account,
+                PrivateDirectories = [Paths.Cluster.Sockets],
+                Mounts =
+                [
+                    .. mounts(Network.DiskOf(name)),
+                    new(Path.Combine(Paths.Logs, name), Paths.OwnLogs),
+                    new(Groups, PacemakerPaths.GroupFile),
+                ],
+            },
+            cancellationToken);
 
     private async Task WriteConfigurationAsync(CancellationToken cancellationToken)
     {
@@ -236,7 +248,9 @@ internal sealed class PacemakerHosts
         {
             // The file with its process id goes with the power, as one in /run does.
             var template = PlaygroundFiles.PoolerTemplate(State, Paths.Cluster, pooler, config.Leader.Ttl, version)
-                .Replace(Paths.Cluster.PoolerPidFile(pooler.Name), Path.Combine(Paths.Cluster.Sockets, "pgbouncer.pid"), StringComparison.Ordinal);
+                .Replace(
+                    Paths.Cluster.PoolerPidFile(pooler.Name), Path.Combine(Paths.Cluster.Sockets, "pgbouncer.pid"),
+                    StringComparison.Ordinal);
             Write(Paths.Cluster.PoolerTemplate(pooler.Name), template);
             Write(Paths.Cluster.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, State.Servers[0]));
         }
@@ -244,7 +258,8 @@ internal sealed class PacemakerHosts
         if (_options.Agents)
         {
             _agent = await AgentProgram.PrepareAsync(
-                _options.AgentExecutable ?? AgentProgram.FindBesideProgram(), Account, Paths.Cluster.Of("agent"), Network.Time, cancellationToken);
+                _options.AgentExecutable ?? AgentProgram.FindBesideProgram(), Account, Paths.Cluster.Of("agent"), Network.Time,
+                cancellationToken);
         }
     }
 
@@ -252,18 +267,28 @@ internal sealed class PacemakerHosts
     private async Task PrepareAsync(NamespaceHost host, string template, CancellationToken cancellationToken)
     {
         var server = State.Servers.Single(server => server.Name == host.Name);
-        await host.RunAsync(new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = Account, WorkingDirectory = "/" }, cancellationToken);
+        await host.RunAsync(
+            new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = Account, WorkingDirectory = "/" },
+            cancellationToken);
         await host.WriteAsync(
-            Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), Account, "600", cancellationToken);
-        await host.WriteAsync(Path.Combine(PacemakerPaths.CorosyncDirectory, "corosync.conf"), PacemakerFiles.Corosync(State), null, "644", cancellationToken);
+            Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), Account,
+            "600", cancellationToken);
+        await host.WriteAsync(
+            Path.Combine(PacemakerPaths.CorosyncDirectory, "corosync.conf"), PacemakerFiles.Corosync(State), null, "644",
+            cancellationToken);
 
         // Whoever is the first to come up begins with it; so do the others, and it is the same.
         var owner = OsAccount.Find(PacemakerPrograms.User)!;
         await RunAsync(
             host, "install",
-            ["-d", "-m", "750", "-o", PacemakerPrograms.User, "-g", PacemakerPrograms.Group, PacemakerPaths.CibDirectory, PacemakerPaths.CoreDirectory], cancellationToken);
+            [
+                "-d", "-m", "750", "-o", PacemakerPrograms.User, "-g", PacemakerPrograms.Group, PacemakerPaths.CibDirectory,
+                PacemakerPaths.CoreDirectory
+            ],
+            cancellationToken);
         await host.WriteAsync(
-            Path.Combine(PacemakerPaths.CibDirectory, "cib.xml"), PacemakerFiles.Cib(State, Paths, Programs.PostgresBin), owner, "600", cancellationToken);
+            Path.Combine(PacemakerPaths.CibDirectory, "cib.xml"), PacemakerFiles.Cib(State, Paths, Programs.PostgresBin), owner, "600",
+            cancellationToken);
     }
 
     private void AddUnits()
@@ -272,7 +297,9 @@ internal sealed class PacemakerHosts
         {
             if (State.Etcd.FirstOrDefault(member => member.Host == host.Address) is { } member)
             {
-                Add(member.Name, host, "etcd", Programs.Etcd, EtcdArguments.Of(State.Etcd, member, Path.Combine(host.Disk, "etcd"), State.Name, State.Tls ? PlaygroundAccess.Certificates(Paths.Cluster) : null));
+                Add(member.Name, host, "etcd", Programs.Etcd, EtcdArguments.Of(
+                    State.Etcd, member, Path.Combine(host.Disk, "etcd"), State.Name,
+                    State.Tls ? PlaygroundAccess.Certificates(Paths.Cluster) : null));
             }
 
             Add("pgbouncer-" + pooler.Name, host, "pgbouncer", Programs.PgBouncer, [Paths.Cluster.PoolerConfig(pooler.Name)]);
@@ -281,7 +308,12 @@ internal sealed class PacemakerHosts
                 AddDaemon(CorosyncUnit(host.Name), host, "corosync", PacemakerPrograms.Corosync, ["-f"], []);
                 AddDaemon(
                     PacemakerUnit(host.Name), host, "pacemakerd", PacemakerPrograms.Pacemakerd, [],
-                    new() { ["PCMK_logfile"] = Path.Combine(Paths.OwnLogs, "pacemaker.log"), ["PCMK_logfacility"] = "none", ["HA_LOGFACILITY"] = "none" });
+                    new()
+                    {
+                        ["PCMK_logfile"] = Path.Combine(Paths.OwnLogs, "pacemaker.log"),
+                        ["PCMK_logfacility"] = "none",
+                        ["HA_LOGFACILITY"] = "none"
+                    });
             }
 
             if (!_options.Agents)
@@ -291,10 +323,14 @@ internal sealed class PacemakerHosts
 
             if (pooler.Node.Length > 0)
             {
-                Add("agent-" + pooler.Node, host, "agent", _agent.Program, [.. _agent.First, "supervise", "--config-file", ConfigFile, "--node", pooler.Node], Niceness);
+                Add(
+                    "agent-" + pooler.Node, host, "agent", _agent.Program,
+                    [.. _agent.First, "supervise", "--config-file", ConfigFile, "--node", pooler.Node], Niceness);
             }
 
-            Add("proxy-" + pooler.Name, host, "proxy", _agent.Program, [.. _agent.First, "proxy", "--config-file", ConfigFile, "--pooler", pooler.Name], Niceness);
+            Add(
+                "proxy-" + pooler.Name, host, "proxy", _agent.Program,
+                [.. _agent.First, "proxy", "--config-file", ConfigFile, "--pooler", pooler.Name], Niceness);
         }
     }
 
@@ -304,18 +340,30 @@ internal sealed class PacemakerHosts
         var environment = PlaygroundRun.CleanEnvironment(Paths.Cluster.Root);
         environment["PATH"] = $"{Environment.GetEnvironmentVariable("PATH")}:/usr/sbin:/usr/bin:/sbin:/bin";
         _units.Add(new HostUnit(
-            name, host, new ProgramCommand(program, arguments) { Account = Account, WorkingDirectory = "/", Environment = environment, Niceness = niceness }, RestartDelay, Paths.Log(host.Name, log)));
+            name, host,
+            new ProgramCommand(program, arguments)
+            {
+                Account = Account,
+                WorkingDirectory = "/",
+                Environment = environment,
+                Niceness = niceness
+            },
+            RestartDelay, Paths.Log(host.Name, log)));
     }
 
     /// <summary>A daemon of root's that nobody starts again.</summary>
-    private void AddDaemon(string name, NamespaceHost host, string log, string program, IReadOnlyList<string> arguments, Dictionary<string, string?> environment)
+    private void AddDaemon(
+        string name, NamespaceHost host, string log, string program, IReadOnlyList<string> arguments,
+        Dictionary<string, string?> environment)
     {
         foreach (var (variable, value) in PlaygroundRun.CleanEnvironment("/"))
         {
             environment[variable] = value;
         }
 
-        _units.Add(new HostUnit(name, host, new ProgramCommand(program, arguments) { WorkingDirectory = "/", Environment = environment }, null, Paths.Log(host.Name, log)));
+        _units.Add(new HostUnit(
+            name, host, new ProgramCommand(program, arguments) { WorkingDirectory = "/", Environment = environment }, null,
+            Paths.Log(host.Name, log)));
     }
 
     internal async Task StartUnitsAsync(NamespaceHost host, CancellationToken cancellationToken)
@@ -345,7 +393,10 @@ internal sealed class PacemakerHosts
             {
                 if (unit.Process is null || Network.Time.GetElapsedTime(began) > Budget)
                 {
-                    throw new PgClusterException(Reason.PlaygroundFailed, $"Corosync does not come up on {unit.Host.Name}. Its log says:\n{LogTail.Read(unit.LogFile)}", e) { Target = unit.Name };
+                    throw new PgClusterException(
+                        Reason.PlaygroundFailed,
+                        $"Corosync does not come up on {unit.Host.Name}. Its log says:\n{LogTail.Read(unit.LogFile)}",
+                        e) { Target = unit.Name };
                 }
             }
 
@@ -373,7 +424,9 @@ internal sealed record PacemakerHostsOptions
     /// <summary>Members of etcd, on the first of them: 1, 3 or 5.</summary>
     internal int EtcdMembers { get; init; } = 3;
 
-    /// <summary>True for an agent beside each PostgreSQL and a proxy beside each PgBouncer; without them every PgBouncer leads to the first primary.</summary>
+    /// <summary>
+    /// True for an agent beside each PostgreSQL and a proxy beside each PgBouncer; without them every PgBouncer leads to the first primary.
+    /// </summary>
     internal bool Agents { get; init; }
 
     /// <summary>The executable <c>pgcluster</c>, or <c>pgcluster.dll</c>; looked for beside the running program when null.</summary>

@@ -1,6 +1,9 @@
 namespace PgCluster.Playground.Pacemaker;
 
-/// <summary>Where things are on the hosts of a Pacemaker playground. A resource has one definition for all nodes, so each host has its own behind the same paths.</summary>
+/// <summary>
+/// Where things are on the hosts of a Pacemaker playground. A resource has one definition for all nodes, so each host has its own behind
+/// the same paths.
+/// </summary>
 /// <param name="Cluster">The playground's.</param>
 internal sealed record PacemakerPaths(PlaygroundPaths Cluster)
 {

@@ -17,26 +17,33 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
 
     // The resource agent lets commits continue without a lost standby. Before that, Pacemaker needs 10 s to stop an isolated primary.
     public string[] Timeouts =>
-        ["wal_sender_timeout = 20s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 14", "tcp_keepalives_interval = 2", "tcp_keepalives_count = 3"];
+        [
+            "wal_sender_timeout = 20s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 14", "tcp_keepalives_interval = 2",
+            "tcp_keepalives_count = 3"
+        ];
 
     public void Validate(PlaygroundOptions options)
     {
         if (options.Nodes < 3)
         {
             throw PlaygroundOptions.Invalid(
-                nameof(options.Nodes), $"With Pacemaker a playground has 3 to 9 nodes, not {options.Nodes}: fewer have no quorum without one of them.");
+                nameof(options.Nodes),
+                $"With Pacemaker a playground has 3 to 9 nodes, not {options.Nodes}: fewer have no quorum without one of them.");
         }
 
         if (options.EtcdMemberCount > options.Nodes)
         {
             throw PlaygroundOptions.Invalid(
-                nameof(options.EtcdMembers), $"With Pacemaker the members of etcd run on the hosts of the servers: {options.EtcdMemberCount} of them do not fit on {options.Nodes} nodes.");
+                nameof(options.EtcdMembers),
+                $"With Pacemaker the members of etcd run on the hosts of the servers: {options.EtcdMemberCount} of them do not fit on "
+                    + $"{options.Nodes} nodes.");
         }
 
         if (!options.Synchronous)
         {
             throw PlaygroundOptions.Invalid(
-                nameof(options.Synchronous), "With Pacemaker every commit waits for a standby: its resource agent promotes only one that has all of them.");
+                nameof(options.Synchronous),
+                "With Pacemaker every commit waits for a standby: its resource agent promotes only one that has all of them.");
         }
     }
 
@@ -51,22 +58,26 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
     /// <summary>Directory of the hosts.</summary>
     internal static string HostsOf(PlaygroundPaths paths) => paths.Of(HostsName);
 
-    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>;
-    /// <see cref="Reason.InvalidArgument"/> when there is one already, or the network of its hosts is taken.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>,
+    /// <see cref="Reason.MissingProgram"/>; <see cref="Reason.InvalidArgument"/> when there is one already, or the network of its hosts is
+    /// taken.</exception>
     public async Task ValidateAsync(IEnumerable<PlaygroundState> others, TimeProvider time, CancellationToken cancellationToken)
     {
         PacemakerPrograms.Check();
         if (others.FirstOrDefault(other => other.Manager == ClusterManager.Pacemaker) is { } other)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, $"Playground '{other.Name}' is one with Pacemaker already, and its hosts have the only network there is for them: remove it first.") { Target = other.Name };
+                Reason.InvalidArgument,
+                $"Playground '{other.Name}' is one with Pacemaker already, and its hosts have the only network there is for them: "
+                    + $"remove it first.") { Target = other.Name };
         }
 
         await HostNetwork.ThrowIfTakenAsync(time, cancellationToken);
     }
 
     public async Task BringUpAsync(
-        PlaygroundRun run, IPlaygroundLauncher launcher, PlaygroundOptions options, IProgress<string> progress, CancellationToken cancellationToken)
+        PlaygroundRun run, IPlaygroundLauncher launcher, PlaygroundOptions options, IProgress<string> progress,
+        CancellationToken cancellationToken)
     {
         var network = await HostNetwork.CreateAsync(
             new HostNetworkOptions { BaseDirectory = run.Paths.Root, Name = HostsName, OutlivesMaker = true }, run.Time, cancellationToken);
@@ -88,7 +99,13 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
             run.Home);
         await hosts.StartAsync(progress, cancellationToken);
         await run.SaveAsync(
-            state => state with { Servers = hosts.State.Servers, Etcd = hosts.State.Etcd, Poolers = hosts.State.Poolers, Processes = hosts.Processes() },
+            state => state with
+            {
+                Servers = hosts.State.Servers,
+                Etcd = hosts.State.Etcd,
+                Poolers = hosts.State.Poolers,
+                Processes = hosts.Processes()
+            },
             CancellationToken.None);
 
         progress.Report("Waiting until Pacemaker has promoted a server and the others stream");
@@ -128,7 +145,8 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
         }
 
         var address = PlaygroundFiles.Address(primary.Host, primary.Port);
-        return (await client.GetPoolersAsync(cancellationToken)).FirstOrDefault(pooler => pooler.State != PoolerState.Active || pooler.PointsTo != address) is { } amiss
+        return (await client.GetPoolersAsync(cancellationToken))
+            .FirstOrDefault(pooler => pooler.State != PoolerState.Active || pooler.PointsTo != address) is { } amiss
             ? $"pooler {amiss.Name} to lead to {address} ({amiss.State} {amiss.PointsTo} {amiss.Evidence})"
             : null;
     }

@@ -22,12 +22,16 @@ internal static class PacemakerPrograms
 
     private static readonly (string File, string Package)[] Files =
     [
-        (Corosync, "corosync"), (CorosyncCfgTool, "corosync"), (Pacemakerd, "pacemaker"), (CrmResource, "pacemaker-cli-utils"), (CrmMon, "pacemaker-cli-utils"),
+        (Corosync, "corosync"), (CorosyncCfgTool, "corosync"), (Pacemakerd, "pacemaker"), (CrmResource, "pacemaker-cli-utils"),
+        (CrmMon, "pacemaker-cli-utils"),
         (CibAdmin, "pacemaker-cli-utils"), (ResourceAgent, "resource-agents"), (OcfFunctions.Installed, "resource-agents"),
     ];
 
     /// <summary>Says no before anything is made.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>, which names every package that is missing.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>, which names every
+    /// package that is missing.
+    /// </exception>
     internal static void Check()
     {
         HostRequirements.Check();
@@ -41,7 +45,8 @@ internal static class PacemakerPrograms
         {
             throw new PgClusterException(
                 Reason.MissingProgram,
-                $"Pacemaker and its resource agent for PostgreSQL are not all installed; on Debian and Ubuntu these packages are missing: {string.Join(", ", packages)}.")
+                $"Pacemaker and its resource agent for PostgreSQL are not all installed; on Debian and Ubuntu these packages are missing: "
+                    + $"{string.Join(", ", packages)}.")
             {
                 Target = packages[0],
             };
@@ -49,7 +54,9 @@ internal static class PacemakerPrograms
 
         if (OsAccount.Find(User) is null)
         {
-            throw new PgClusterException(Reason.MissingProgram, $"The user '{User}' is missing; on Debian and Ubuntu the package 'pacemaker-common' makes it.") { Target = User };
+            throw new PgClusterException(
+                Reason.MissingProgram,
+                $"The user '{User}' is missing; on Debian and Ubuntu the package 'pacemaker-common' makes it.") { Target = User };
         }
     }
 

@@ -9,15 +9,19 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
 
     /// <summary>The first few differences in one line.</summary>
     internal static string List(IReadOnlyList<DatabaseDifference> differences) =>
-        string.Join("; ", differences.Take(Listed)) + (differences.Count > Listed ? Invariant($"; and {differences.Count - Listed} more") : "");
+        string.Join("; ", differences.Take(Listed))
+        + (differences.Count > Listed ? Invariant($"; and {differences.Count - Listed} more") : "");
 
     /// <summary>Every definition that differs.</summary>
     internal Task<List<DatabaseDifference>> DefinitionsAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync(
         "Comparing the definitions",
         () => TableLocks.RepeatAsync(() => Sql.OnAsync(databases.Target, async target =>
         {
-            var newOwner = options.NoOwner ? await Sql.ScalarAsync<string>(target, "SELECT current_user::text", cancellationToken).ConfigureAwait(false) : "";
-            var sides = await Task.WhenAll(Sql.OnAsync(databases.Source, ReadAsync, cancellationToken), ReadAsync(target)).ConfigureAwait(false);
+            var newOwner = options.NoOwner
+                ? await Sql.ScalarAsync<string>(target, "SELECT current_user::text", cancellationToken).ConfigureAwait(false)
+                : "";
+            var sides = await Task.WhenAll(Sql.OnAsync(databases.Source, ReadAsync, cancellationToken), ReadAsync(target))
+                .ConfigureAwait(false);
             await Sql.ExecuteAsync(target, "ROLLBACK; BEGIN; SET LOCAL search_path = pg_catalog", cancellationToken).ConfigureAwait(false);
             List<DatabaseDifference> found = [];
             foreach (var pair in DefinitionRules.Differing(sides[0], sides[1]))
@@ -38,7 +42,9 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
         }, cancellationToken)));
 
     /// <summary>The step of a move. Returns what its report says.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.VerificationFailed"/>: definitions differ, and that was not accepted.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.VerificationFailed"/>: definitions differ, and that was not accepted.
+    /// </exception>
     internal async Task<string> RequireEqualAsync(CancellationToken cancellationToken)
     {
         var differences = await DefinitionsAsync(cancellationToken).ConfigureAwait(false);
@@ -57,25 +63,32 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
             ? new(Name, CheckStatus.Failed, $"the definitions differ: {List(stopping)}",
                 $"{Details}; correct the target, or use -Accept {Name}", Reason.VerificationFailed)
             : differences.Count > 0
-                ? new(Name, CheckStatus.Warning, $"these differences do not stop the move: {List([.. stopping.Union(differences)])}", Details)
+                ? new(
+                    Name, CheckStatus.Warning, $"these differences do not stop the move: {List([.. stopping.Union(differences)])}", Details)
                 : new(Name, CheckStatus.Passed, "the definitions are the same on both sides");
     }
 
-    /// <summary>The tables whose rows differ, among those that have the source's columns on both sides. Each side is read in one snapshot.</summary>
+    /// <summary>
+    /// The tables whose rows differ, among those that have the source's columns on both sides. Each side is read in one snapshot.
+    /// </summary>
     internal Task<List<DatabaseDifference>> RowsAsync(TimeProvider time, CancellationToken cancellationToken) =>
         SwitchoverSession.GuardAsync("Comparing the rows", async () =>
         {
             var ours = await CatalogReader.ReadAsync(databases.Source, options, cancellationToken).ConfigureAwait(false);
-            var theirs = (await CatalogReader.ReadAsync(databases.Target, options, cancellationToken).ConfigureAwait(false)).Tables.ToDictionary(t => t.Name);
+            var theirs = (await CatalogReader.ReadAsync(databases.Target, options, cancellationToken).ConfigureAwait(false))
+                .Tables.ToDictionary(t => t.Name);
             var tables = ours.Tables
-                .Where(t => theirs.TryGetValue(t.Name, out var other) && !t.Columns.ExceptBy(other.Columns.Select(c => c.Name), c => c.Name).Any());
+                .Where(t =>
+                    theirs.TryGetValue(t.Name, out var other) && !t.Columns.ExceptBy(other.Columns.Select(c => c.Name), c => c.Name).Any());
             var source = await SnapshotGroup.OpenAsync(databases.Source, options.Jobs, cancellationToken).ConfigureAwait(false);
             await using var sourceGuard = source.ConfigureAwait(false);
             var target = await SnapshotGroup.OpenAsync(databases.Target, options.Jobs, cancellationToken).ConfigureAwait(false);
             await using var targetGuard = target.ConfigureAwait(false);
-            var found = await CopyVerifier.CompareAsync(source.Connections, target.Connections, [.. tables], options.Verify, time, cancellationToken)
+            var found = await CopyVerifier.CompareAsync(
+                source.Connections, target.Connections, [.. tables], options.Verify, time, cancellationToken)
                 .ConfigureAwait(false);
             return found.Differences.DistinctBy(d => d.Table)
-                .Select(d => new DatabaseDifference("content of table", $"{d.Table}", $"{d.What} {d.Source}", $"{d.What} {d.Target}")).ToList();
+                .Select(d => new DatabaseDifference("content of table", $"{d.Table}", $"{d.What} {d.Source}", $"{d.What} {d.Target}"))
+                .ToList();
         });
 }

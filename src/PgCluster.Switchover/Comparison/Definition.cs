@@ -6,7 +6,9 @@ namespace PgCluster.Switchover;
 /// <param name="Parent">Kind and name of the object that it belongs to; empty for none.</param>
 /// <param name="Attributes">What every server prints alike.</param>
 /// <param name="Code">Expressions, a query or a statement, whose text depends on the server's version and on how it was entered.</param>
-/// <param name="Scope">What <see cref="Reprinter"/> needs to parse the code: the FROM clause, a rule's table, or a function's schema.</param>
+/// <param name="Scope">
+/// What <see cref="Reprinter"/> needs to parse the code: the FROM clause, a rule's table, or a function's schema.
+/// </param>
 internal sealed record Definition(string Kind, string Name, string Parent, string Attributes, string Code, string Scope)
 {
     public string Key => $"{Kind} {Name}";
@@ -20,7 +22,8 @@ internal sealed record DefinitionPair(Definition? Source, Definition? Target)
     public Definition Either => (Source ?? Target)!;
 
     /// <summary>True when the two may be equal although their texts are not.</summary>
-    public bool DiffersInCodeOnly => Source is { Code.Length: > 0 } && Target is { Code.Length: > 0 } && Source.Attributes == Target.Attributes;
+    public bool DiffersInCodeOnly =>
+        Source is { Code.Length: > 0 } && Target is { Code.Length: > 0 } && Source.Attributes == Target.Attributes;
 }
 
 /// <summary>Pairs the definitions of two databases, and decides which differences stop a move. Pure.</summary>
@@ -41,8 +44,8 @@ internal static class DefinitionRules
     }
 
     /// <summary>
-    /// A difference stops a move unless it is an addition that changes no moved table, or concerns something that the target had before: its
-    /// schemas and extensions, and default privileges, which only members of each role can set.
+    /// A difference stops a move unless it is an addition that changes no moved table, or concerns something that the target had before:
+    /// its schemas and extensions, and default privileges, which only members of each role can set.
     /// </summary>
     public static bool Stops(DatabaseDifference difference) => difference switch
     {

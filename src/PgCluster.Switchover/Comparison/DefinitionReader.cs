@@ -169,7 +169,9 @@ internal static class DefinitionReader
 
     /// <summary>Reads them in one snapshot.</summary>
     /// <param name="connection">In a transaction of <see cref="SwitchoverSession.BeginReadAsync"/>.</param>
-    /// <param name="newOwner">The role that owns everything on the target in place of the source's owners; empty when owners are kept.</param>
+    /// <param name="newOwner">
+    /// The role that owns everything on the target in place of the source's owners; empty when owners are kept.
+    /// </param>
     internal static async Task<List<Definition>> ReadAsync(
         NpgsqlConnection connection, SwitchoverOptions options, string newOwner, CancellationToken cancellationToken)
     {
@@ -184,7 +186,8 @@ internal static class DefinitionReader
         await Sql.ExecuteAsync(connection, $"SET LOCAL jit = off; {TableLocks.GiveWay}", cancellationToken).ConfigureAwait(false);
         return await Sql.QueryAsync(
             connection, CatalogReader.WithValues(sql, options),
-            row => new Definition(row.GetString(0), row.GetString(1), row.GetString(2), row.GetString(3), row.GetString(4), row.GetString(5)),
+            row =>
+                new Definition(row.GetString(0), row.GetString(1), row.GetString(2), row.GetString(3), row.GetString(4), row.GetString(5)),
             cancellationToken, ("new_owner", newOwner)).ConfigureAwait(false);
 
         // A SQL_ASCII database holds bytes that the server refuses to send as UTF-8.

@@ -27,25 +27,30 @@ internal static class Reprinter
             {
                 // EXECUTE keeps the driver from splitting the text at its semicolons.
                 var create = TableName.Literal($"BEGIN EXECUTE {TableName.Literal(before + text)}; END");
-                var sql = $"SAVEPOINT reprint; SET LOCAL check_function_bodies = off; DO {create}; {print}; ROLLBACK TO reprint; RELEASE reprint";
+                var sql =
+                    $"SAVEPOINT reprint; SET LOCAL check_function_bodies = off; DO {create}; {print}; ROLLBACK TO reprint; RELEASE reprint";
                 text = await Sql.ScalarAsync<string>(connection, sql, cancellationToken).ConfigureAwait(false);
             }
 
             return text;
         }
-        catch (PostgresException e) when (e.InvariantSeverity == "ERROR" && e.SqlState != PostgresErrorCodes.QueryCanceled && !TableLocks.IsBlocked(e))
+        catch (PostgresException e)
+            when (e.InvariantSeverity == "ERROR" && e.SqlState != PostgresErrorCodes.QueryCanceled && !TableLocks.IsBlocked(e))
         {
             await Sql.ExecuteAsync(connection, "ROLLBACK TO reprint; RELEASE reprint", cancellationToken).ConfigureAwait(false);
             return null;
         }
     }
 
-    /// <summary>What precedes the text in the statement that creates the temporary object, the text, and the query that prints it.</summary>
+    /// <summary>
+    /// What precedes the text in the statement that creates the temporary object, the text, and the query that prints it.
+    /// </summary>
     private static (string Before, string Text, string Print) Recipe(Definition definition) => definition.Kind switch
     {
         "function" => ("", ReplaceFirst(definition.Code, $" {definition.Scope}.", " pg_temp."),
             "SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = pg_my_temp_schema()"),
-        "rule" => ($"CREATE TABLE {Temporary} (LIKE {definition.Scope}); ", ReplaceFirst(definition.Code, $" TO {definition.Scope}", $" TO {Name}"),
+        "rule" => ($"CREATE TABLE {Temporary} (LIKE {definition.Scope}); ",
+            ReplaceFirst(definition.Code, $" TO {definition.Scope}", $" TO {Name}"),
             $"SELECT pg_get_ruledef(oid) FROM pg_rewrite WHERE ev_class = '{Temporary}'::regclass"),
         _ => ($"CREATE VIEW {Temporary} AS ",
             definition.Scope.Length == 0 ? definition.Code : $"SELECT concat({definition.Code}) FROM {definition.Scope}",

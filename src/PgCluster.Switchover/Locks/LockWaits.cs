@@ -66,7 +66,8 @@ internal sealed class LockWaits(SwitchoverDatabases databases, TimeProvider time
         try
         {
             // Not cancelled: a cancel request would cost the server a new process at the end of every short step.
-            var waits = await Sql.QueryAsync(database, Waits, row => (What: row.GetString(0), Who: row.GetString(1)), CancellationToken.None)
+            var waits = await Sql.QueryAsync(
+                database, Waits, row => (What: row.GetString(0), Who: row.GetString(1)), CancellationToken.None)
                 .WaitAsync(cancellationToken).ConfigureAwait(false);
             return waits.Count == 0
                 ? null

@@ -25,9 +25,12 @@ internal static class TableLocks
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(300);
 
-    internal static bool IsBlocked(PostgresException e) => e.SqlState is PostgresErrorCodes.LockNotAvailable or PostgresErrorCodes.DeadlockDetected;
+    internal static bool IsBlocked(PostgresException e) =>
+        e.SqlState is PostgresErrorCodes.LockNotAvailable or PostgresErrorCodes.DeadlockDetected;
 
-    /// <summary>Runs statements in one transaction, and repeats it until it gets its locks. Does nothing when the table was dropped.</summary>
+    /// <summary>
+    /// Runs statements in one transaction, and repeats it until it gets its locks. Does nothing when the table was dropped.
+    /// </summary>
     /// <param name="connection">Outside a transaction.</param>
     /// <param name="table">The table that the statements lock, as SQL; null when they lock none that autovacuum works on.</param>
     internal static async Task RunAsync(
@@ -61,13 +64,16 @@ internal static class TableLocks
         }
     }
 
-    /// <summary>Cancels autovacuum on these tables by waiting for its lock, which blocks no reader or writer. True when one was cancelled.</summary>
+    /// <summary>
+    /// Cancels autovacuum on these tables by waiting for its lock, which blocks no reader or writer. True when one was cancelled.
+    /// </summary>
     /// <param name="connection">Outside a transaction.</param>
     internal static async Task<bool> CancelAutovacuumAsync(
         NpgsqlConnection connection, IEnumerable<string> tables, CancellationToken cancellationToken)
     {
         var cancelled = false;
-        foreach (var table in await Sql.QueryAsync(connection, Vacuumed, row => row.GetString(0), cancellationToken, ("names", tables.ToArray()))
+        foreach (var table in await Sql.QueryAsync(
+            connection, Vacuumed, row => row.GetString(0), cancellationToken, ("names", tables.ToArray()))
             .ConfigureAwait(false))
         {
             var wait = $"{OutlastAutovacuum}; LOCK TABLE ONLY {table} IN SHARE UPDATE EXCLUSIVE MODE";
@@ -77,7 +83,8 @@ internal static class TableLocks
         return cancelled;
     }
 
-    private static async Task<PostgresException?> TryAsync(NpgsqlConnection connection, string statements, CancellationToken cancellationToken)
+    private static async Task<PostgresException?> TryAsync(
+        NpgsqlConnection connection, string statements, CancellationToken cancellationToken)
     {
         try
         {

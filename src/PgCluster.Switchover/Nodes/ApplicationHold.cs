@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// Pauses and resumes one application in the order asked for, without letting the caller wait. A resume ends the pause before it at once and is tried
-/// until it works: nobody may stay paused because of one error.
+/// Pauses and resumes one application in the order asked for, without letting the caller wait. A resume ends the pause before it at once
+/// and is tried until it works: nobody may stay paused because of one error.
 /// </summary>
 internal sealed class ApplicationHold(IPausable application, SwitchoverLimits limits, Guid node, TimeProvider time, ILogger logger)
 {

@@ -3,8 +3,8 @@ using System.Buffers.Text;
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// The mark of a participant's connections, carried as application_name: PRODUCT vVERSION SWO:TYPE:ID. At most 61 characters, so that the server, which
-/// keeps 63, never cuts it.
+/// The mark of a participant's connections, carried as application_name: PRODUCT vVERSION SWO:TYPE:ID. At most 61 characters, so that the
+/// server, which keeps 63, never cuts it.
 /// </summary>
 public sealed record ConnectionTag
 {
@@ -45,7 +45,9 @@ public sealed record ConnectionTag
 
     /// <summary>The application_name.</summary>
     /// <param name="product">1 to 20 visible ASCII characters.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a product, version or type that could not be read back.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: a product, version or type that could not be read back.
+    /// </exception>
     public string Format(string product = DefaultProduct)
     {
         if (product.Length is < 1 or > MaxProduct || !IsWord(product))
@@ -70,7 +72,8 @@ public sealed record ConnectionTag
 
     /// <summary>Reads an application_name.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, saying what it lacks.</exception>
-    public static ConnectionTag Parse(string name, string product = DefaultProduct) => TryParse(name, product, out var error) ?? throw Wrong(error);
+    public static ConnectionTag Parse(string name, string product = DefaultProduct) =>
+        TryParse(name, product, out var error) ?? throw Wrong(error);
 
     /// <summary>Reads an application_name; null when it is no participant's.</summary>
     /// <param name="name">The application_name.</param>
@@ -122,5 +125,6 @@ public sealed record ConnectionTag
 
     private static bool IsWord(string text) => text.All(c => c is > ' ' and <= '~');
 
-    private static PgClusterException Wrong(string what) => new(Reason.InvalidArgument, $"This is no participant's application_name: {what}.");
+    private static PgClusterException Wrong(string what) =>
+        new(Reason.InvalidArgument, $"This is no participant's application_name: {what}.");
 }

@@ -8,7 +8,9 @@ public sealed class PauseGroup : IPausable
     /// <summary>Makes a group.</summary>
     public PauseGroup(params IReadOnlyList<IPausable> parts) => _parts = parts;
 
-    /// <summary>Pauses all parts at once. When one fails, or the token ends, all of them are resumed before the first error comes out.</summary>
+    /// <summary>
+    /// Pauses all parts at once. When one fails, or the token ends, all of them are resumed before the first error comes out.
+    /// </summary>
     public async Task PauseAsync(CancellationToken cancellationToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -60,6 +62,8 @@ public interface IPausable
     /// <param name="cancellationToken">Ends the attempt; <see cref="ResumeAsync"/> follows.</param>
     Task PauseAsync(CancellationToken cancellationToken);
 
-    /// <summary>Back to normal operation, whatever was before: a pause that was reached, one that was not, or none. May be called while pausing.</summary>
+    /// <summary>
+    /// Back to normal operation, whatever was before: a pause that was reached, one that was not, or none. May be called while pausing.
+    /// </summary>
     Task ResumeAsync(CancellationToken cancellationToken);
 }

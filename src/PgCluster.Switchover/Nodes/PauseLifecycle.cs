@@ -1,7 +1,8 @@
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// Keeps pauses in step with an application's start and end: none before the start, and a shutdown ends every pause and every attempt at one.
+/// Keeps pauses in step with an application's start and end: none before the start, and a shutdown ends every pause and every attempt at
+/// one.
 /// </summary>
 public sealed class PauseLifecycle : IPausable
 {
@@ -48,7 +49,8 @@ public sealed class PauseLifecycle : IPausable
 
     /// <inheritdoc />
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.SwitchoverNotReady"/>: not started, shutting down, or pause not supported; <see cref="Reason.Cancelled"/>: a resume came first.
+    /// <see cref="Reason.SwitchoverNotReady"/>: not started, shutting down, or pause not supported; <see cref="Reason.Cancelled"/>: a
+    /// resume came first.
     /// </exception>
     public async Task PauseAsync(CancellationToken cancellationToken)
     {

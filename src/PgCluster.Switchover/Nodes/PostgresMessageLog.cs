@@ -5,8 +5,8 @@ using Npgsql;
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// The log as table pgcluster_switchover.log of the current database. Appending holds the table, so that ids are in the order of the commits and have no
-/// gaps: who has read 7 and reads 8 next has missed nothing. NOTIFY only makes readers look earlier.
+/// The log as table pgcluster_switchover.log of the current database. Appending holds the table, so that ids are in the order of the
+/// commits and have no gaps: who has read 7 and reads 8 next has missed nothing. NOTIFY only makes readers look earlier.
 /// </summary>
 /// <param name="source">The current database, directly or through a pooler in session mode; the caller disposes it, after this.</param>
 /// <param name="limits">Limits, the same for all participants.</param>
@@ -48,7 +48,11 @@ internal sealed class PostgresMessageLog(NpgsqlDataSource source, SwitchoverLimi
             {
                 Parameters =
                 {
-                    new NpgsqlParameter<string> { TypedValue = SwitchoverMessageText.Write(message), NpgsqlDbType = NpgsqlTypes.NpgsqlDbType.Text },
+                    new NpgsqlParameter<string>
+                    {
+                        TypedValue = SwitchoverMessageText.Write(message),
+                        NpgsqlDbType = NpgsqlTypes.NpgsqlDbType.Text
+                    },
                     new NpgsqlParameter<string> { TypedValue = message.Id.ToString() },
                 },
             });
@@ -88,10 +92,12 @@ internal sealed class PostgresMessageLog(NpgsqlDataSource source, SwitchoverLimi
         _reading.Dispose();
     }
 
-    private static Task<List<SwitchoverMessage>> ReadFromAsync(NpgsqlConnection connection, long first, int count, CancellationToken cancellationToken) =>
+    private static Task<List<SwitchoverMessage>> ReadFromAsync(
+        NpgsqlConnection connection, long first, int count, CancellationToken cancellationToken) =>
         Sql.QueryAsync(
             connection, "select id, at, data::text from pgcluster_switchover.log where id >= $1 order by id limit $2",
-            row => SwitchoverMessageText.Read(row.GetInt64(0), row.GetFieldValue<DateTimeOffset>(1), row.GetString(2)), cancellationToken, ("", first), ("", count));
+            row => SwitchoverMessageText.Read(row.GetInt64(0), row.GetFieldValue<DateTimeOffset>(1), row.GetString(2)), cancellationToken,
+            ("", first), ("", count));
 
     private Task<long> NumberAsync(string sql, CancellationToken cancellationToken) =>
         OnListenerAsync((listener, token) => Sql.ScalarAsync<long>(listener, sql, token), cancellationToken);

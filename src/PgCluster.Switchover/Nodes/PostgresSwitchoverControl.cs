@@ -26,7 +26,10 @@ internal sealed class PostgresSwitchoverControl(NpgsqlDataSource source, Switcho
         {
             await _guards.HoldAsync(connection, SwitchoverGuard.SessionWaiting, cancellationToken).ConfigureAwait(false);
             await Sql.ExecuteAsync(
-                connection, "update pgcluster_switchover.state set current_state = 'idle', changed_at = now() where current_state = 'in_progress'", cancellationToken).ConfigureAwait(false);
+                connection,
+                "update pgcluster_switchover.state set current_state = 'idle', changed_at = now() where current_state = 'in_progress'",
+                cancellationToken)
+                .ConfigureAwait(false);
         }
         finally
         {

@@ -18,7 +18,8 @@ internal static class StatusAggregator
             .GroupBy(pair => pair.Node, pair => pair.Connection, StringComparer.Ordinal)
             .ToDictionary(
                 group => group.Key,
-                group => group.OrderBy(connection => connection.Name, StringComparer.Ordinal).ThenBy(connection => connection.IsNext).ToList(),
+                group =>
+                    group.OrderBy(connection => connection.Name, StringComparer.Ordinal).ThenBy(connection => connection.IsNext).ToList(),
                 StringComparer.Ordinal);
         var registered = view.Nodes.ToDictionary(pair => pair.Key.ToString(), pair => pair.Value, StringComparer.Ordinal);
         return
@@ -42,9 +43,11 @@ internal static class StatusAggregator
     }
 
     /// <summary>The node a connection belongs to: a participant's id, or unknown-NAME.</summary>
-    public static (string Node, SwitchoverConnectionCount Connection) Identify(ObservedConnection connection, string product = ConnectionTag.DefaultProduct)
+    public static (string Node, SwitchoverConnectionCount Connection) Identify(
+        ObservedConnection connection, string product = ConnectionTag.DefaultProduct)
     {
-        var count = new SwitchoverConnectionCount { Name = connection.ApplicationName, IsNext = connection.IsNext, Count = connection.Count };
+        var count =
+            new SwitchoverConnectionCount { Name = connection.ApplicationName, IsNext = connection.IsNext, Count = connection.Count };
         return ConnectionTag.TryParse(connection.ApplicationName, product, out _) is { } tag
             ? (tag.Id.ToString(), count with { Version = tag.Version, Type = tag.Type.ToString() })
             : ($"unknown-{connection.ApplicationName}", count);
@@ -67,7 +70,8 @@ internal static class NodeValidation
     /// <param name="currentDbId">The id inside the current database.</param>
     /// <param name="nextDbId">The id inside the next database.</param>
     /// <param name="connections">Its connections to both.</param>
-    public static string? Check(SwitchoverNodeData node, Guid currentDbId, Guid nextDbId, IReadOnlyCollection<SwitchoverConnectionCount> connections) =>
+    public static string? Check(
+        SwitchoverNodeData node, Guid currentDbId, Guid nextDbId, IReadOnlyCollection<SwitchoverConnectionCount> connections) =>
         CheckIds(node, currentDbId, nextDbId) ?? CheckConnections(connections);
 
     /// <summary>Judges the databases it is connected to.</summary>
@@ -84,7 +88,8 @@ internal static class NodeValidation
             return "node is not connected to any DB";
         }
 
-        var versions = connections.Select(connection => connection.Version).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).ToList();
+        var versions = connections.Select(connection => connection.Version).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)
+            .ToList();
         if (versions.Count > 1)
         {
             return $"node has multiple versions: {versions[0]} and {versions[1]}";

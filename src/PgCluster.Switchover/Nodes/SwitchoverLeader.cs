@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// The run among the application's nodes: a participant that leads. The node says what the cluster has agreed on, the run's steps say when to go on; this
-/// lets each wait for the other.
+/// The run among the application's nodes: a participant that leads. The node says what the cluster has agreed on, the run's steps say when
+/// to go on; this lets each wait for the other.
 /// </summary>
 internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExecutor
 {
@@ -59,7 +59,8 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
     {
         await _node.StartAsync(cancellationToken).ConfigureAwait(false);
         await _node.ResetAsync(cancellationToken).ConfigureAwait(false);
-        var view = await _node.WaitUntilAsync(v => v.State is SwitchoverState.Idle or SwitchoverState.Unknown, cancellationToken).ConfigureAwait(false);
+        var view = await _node.WaitUntilAsync(v => v.State is SwitchoverState.Idle or SwitchoverState.Unknown, cancellationToken)
+            .ConfigureAwait(false);
         return view.State == SwitchoverState.Idle
             ? view
             : throw new PgClusterException(Reason.SwitchoverNotReady, $"the nodes did not agree to begin: {view.LastError}");
@@ -82,7 +83,9 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         return view.State == SwitchoverState.Done
             ? "every node knows"
             : throw new PgClusterException(
-                Reason.SwitchoverCalledOff, $"the pointer is flipped, but the nodes called it off before they were told ({view.LastError}): each finds the pointer by itself");
+                Reason.SwitchoverCalledOff,
+                $"the pointer is flipped, but the nodes called it off before they were told ({view.LastError}): "
+                    + $"each finds the pointer by itself");
     }
 
     public async Task<string> CancelAsync(string why, CancellationToken cancellationToken)
@@ -142,7 +145,9 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
 /// <summary>The nodes of the application and this run among them, which agree through the message log.</summary>
 internal interface ISwitchoverParticipants : IAsyncDisposable
 {
-    /// <summary>Cancelled when the nodes have called it off: one appeared or restarted, one reported an error, an operator said cancel.</summary>
+    /// <summary>
+    /// Cancelled when the nodes have called it off: one appeared or restarted, one reported an error, an operator said cancel.
+    /// </summary>
     CancellationToken CalledOff { get; }
 
     /// <summary>Why, once <see cref="CalledOff"/> is cancelled; null before.</summary>

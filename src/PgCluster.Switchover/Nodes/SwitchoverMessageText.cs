@@ -49,7 +49,8 @@ internal static class SwitchoverMessageText
     /// <summary>Reads a row; one that is no message has the type <see cref="SwitchoverMessageType.Invalid"/>.</summary>
     public static SwitchoverMessage Read(long position, DateTimeOffset at, string json)
     {
-        var invalid = new SwitchoverMessage(Guid.Empty, Guid.Empty, SwitchoverMessageType.Invalid, Guid.Empty, json) { Position = position, At = at };
+        var invalid = new SwitchoverMessage(
+            Guid.Empty, Guid.Empty, SwitchoverMessageType.Invalid, Guid.Empty, json) { Position = position, At = at };
         try
         {
             using var document = JsonDocument.Parse(json);
@@ -62,8 +63,11 @@ internal static class SwitchoverMessageText
             }
 
             var name = type.GetString();
-            var data = root.TryGetProperty("data", out var element) && element.ValueKind != JsonValueKind.Null ? element.GetRawText() : null;
-            return new SwitchoverMessage(id, node, Names.FirstOrDefault(pair => pair.Name == name).Type, ack, data) { Position = position, At = at };
+            var data = root.TryGetProperty("data", out var element) && element.ValueKind != JsonValueKind.Null
+                ? element.GetRawText()
+                : null;
+            return new SwitchoverMessage(
+                id, node, Names.FirstOrDefault(pair => pair.Name == name).Type, ack, data) { Position = position, At = at };
         }
         catch (JsonException)
         {
@@ -90,7 +94,9 @@ internal static class SwitchoverMessageText
     }
 }
 
-/// <summary>What the leader says in its status: words, and how far the copy is as JSON behind a tab, for whoever wants to show it.</summary>
+/// <summary>
+/// What the leader says in its status: words, and how far the copy is as JSON behind a tab, for whoever wants to show it.
+/// </summary>
 internal static class SwitchoverStatusText
 {
     private const char Separator = '\t';
@@ -101,7 +107,8 @@ internal static class SwitchoverStatusText
 
     /// <summary>The words, and the numbers when there are any.</summary>
     public static (string Words, SwitchoverProgress? Progress) Parse(string text) =>
-        text.Split(Separator, 2) is [var words, var json] && SwitchoverJson.Read(json, SwitchoverJson.Default.SwitchoverProgress) is { } progress
+        text.Split(Separator, 2) is [var words, var json]
+            && SwitchoverJson.Read(json, SwitchoverJson.Default.SwitchoverProgress) is { } progress
             ? (words, progress)
             : (text, null);
 }

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// A participant: follows the log, does what <see cref="SwitchoverStateMachine"/> says, and answers. One with an executor can lead. Nothing it waits for
-/// keeps it from resuming its application: appending, pausing and executing run beside the reading of the log.
+/// A participant: follows the log, does what <see cref="SwitchoverStateMachine"/> says, and answers. One with an executor can lead. Nothing
+/// it waits for keeps it from resuming its application: appending, pausing and executing run beside the reading of the log.
 /// </summary>
 public sealed class SwitchoverNode : IAsyncDisposable
 {
@@ -88,7 +88,9 @@ public sealed class SwitchoverNode : IAsyncDisposable
     }
 
     /// <summary>Starts a run; returns when every participant that follows the log is bound to see it.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: not idle; <see cref="Reason.StepTimeout"/>.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.SwitchoverNotReady"/>: not idle; <see cref="Reason.StepTimeout"/>.
+    /// </exception>
     public Task ExecuteAsync(CancellationToken cancellationToken)
     {
         var view = View;
@@ -103,8 +105,8 @@ public sealed class SwitchoverNode : IAsyncDisposable
         AppendAndSeeAsync(Message(SwitchoverMessageType.Cancel, Guid.Empty, SwitchoverMessageText.OfText(why)), cancellationToken);
 
     /// <summary>
-    /// Makes the switchover ready again: cancels, waits until a run that was under way has really stopped, and asks everybody to answer. Idle when the
-    /// leader has closed the count, see <see cref="WaitUntilAsync"/>.
+    /// Makes the switchover ready again: cancels, waits until a run that was under way has really stopped, and asks everybody to answer.
+    /// Idle when the leader has closed the count, see <see cref="WaitUntilAsync"/>.
     /// </summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.StaleDatabase"/>: the pointer is flipped already; <see cref="Reason.LockHeld"/>: a migration runs;
@@ -154,7 +156,8 @@ public sealed class SwitchoverNode : IAsyncDisposable
             }
 
             // Who has left must not be waited for.
-            Take(_view.IsRunning ? SwitchoverStateMachine.LoseTrack(_view, $"participant {Id} ended") : new(_view, [new CancelAndResume()]));
+            Take(
+                _view.IsRunning ? SwitchoverStateMachine.LoseTrack(_view, $"participant {Id} ended") : new(_view, [new CancelAndResume()]));
             _disposed = true;
             _outbox.Complete();
         }
@@ -207,7 +210,8 @@ public sealed class SwitchoverNode : IAsyncDisposable
         catch (TimeoutException exception)
         {
             throw new PgClusterException(
-                Reason.StepTimeout, $"{SwitchoverMessageText.NameOf(message.Type)} was appended but not read back within {_limits.ResetTimeout}.", exception);
+                Reason.StepTimeout,
+                $"{SwitchoverMessageText.NameOf(message.Type)} was appended but not read back within {_limits.ResetTimeout}.", exception);
         }
         finally
         {
@@ -268,7 +272,8 @@ public sealed class SwitchoverNode : IAsyncDisposable
             Take(SwitchoverStateMachine.Apply(_view, message, Id));
             if (_view.State != before)
             {
-                SwitchoverNodeLog.Moved(_logger, Id, before, _view.State, message.Position, SwitchoverMessageText.NameOf(message.Type), message.Node);
+                SwitchoverNodeLog.Moved(
+                    _logger, Id, before, _view.State, message.Position, SwitchoverMessageText.NameOf(message.Type), message.Node);
             }
 
             if (_awaited.TryGetValue(message.Id, out var seen))
@@ -367,7 +372,8 @@ public sealed class SwitchoverNode : IAsyncDisposable
     }
 
     private async Task ExecuteAsync(
-        Task before, Guid ackId, SwitchoverMessageType answer, string what, Func<IProgress<string>, CancellationToken, Task> work, CancellationToken run)
+        Task before, Guid ackId, SwitchoverMessageType answer, string what, Func<IProgress<string>, CancellationToken, Task> work,
+        CancellationToken run)
     {
         // Never two at once: one that was cancelled may take a while to end.
         await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);

@@ -5,8 +5,10 @@ namespace PgCluster.Engine.Switchover;
 /// <summary>What a participant logs; events 4000 to 4019.</summary>
 internal static partial class SwitchoverNodeLog
 {
-    [LoggerMessage(4000, LogLevel.Information, "Switchover participant {Node}: {From} to {To} at message {Position} ({Type} from {Sender})")]
-    internal static partial void Moved(ILogger logger, Guid node, SwitchoverState from, SwitchoverState to, long position, string type, Guid sender);
+    [LoggerMessage(
+        4000, LogLevel.Information, "Switchover participant {Node}: {From} to {To} at message {Position} ({Type} from {Sender})")]
+    internal static partial void Moved(
+        ILogger logger, Guid node, SwitchoverState from, SwitchoverState to, long position, string type, Guid sender);
 
     [LoggerMessage(4001, LogLevel.Error, "Switchover participant {Node}: given up while {From}: {Error}")]
     internal static partial void GivenUp(ILogger logger, Guid node, SwitchoverState from, string error);

@@ -53,7 +53,9 @@ public interface ISwitchoverLog
     /// <summary>The place of the newest reset; 0 when there is none. What is known of a switchover follows from there on.</summary>
     Task<long> GetLastResetAsync(CancellationToken cancellationToken);
 
-    /// <summary>Appends a message. One that is appended already, by its id, is not appended again, so that a lost answer can be asked for again.</summary>
+    /// <summary>
+    /// Appends a message. One that is appended already, by its id, is not appended again, so that a lost answer can be asked for again.
+    /// </summary>
     Task AppendAsync(SwitchoverMessage message, CancellationToken cancellationToken);
 
     /// <summary>The messages after a place, in order, at most <see cref="SwitchoverLimits.LogBatch"/> of them.</summary>

@@ -1,8 +1,9 @@
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// The rule of a switchover, the same on every participant and driven by the log alone, so that all of them come to the same state. Whatever is out of
-/// place cancels: a participant that appears or restarts during a run, a malformed hello, a leader that falls silent. Nobody stays paused outside a run.
+/// The rule of a switchover, the same on every participant and driven by the log alone, so that all of them come to the same state.
+/// Whatever is out of place cancels: a participant that appears or restarts during a run, a malformed hello, a leader that falls silent.
+/// Nobody stays paused outside a run.
 /// </summary>
 internal static class SwitchoverStateMachine
 {
@@ -49,38 +50,45 @@ internal static class SwitchoverStateMachine
     /// <param name="why">What happened, in words.</param>
     public static SwitchoverTransition LoseTrack(SwitchoverView view, string why) => Abort(view, why);
 
-    private static SwitchoverTransition Decide(SwitchoverView view, SwitchoverMessage message, Guid self) => (view.State, message.Type) switch
-    {
-        (_, SwitchoverMessageType.Reset) => new(
-            SwitchoverView.Initial with { State = SwitchoverState.Resetting, Current = message.Id, Reset = message.Id },
-            [new CancelAndResume(), new SendHello(message.Id)]),
+    private static SwitchoverTransition Decide(SwitchoverView view, SwitchoverMessage message, Guid self) =>
+        (view.State, message.Type) switch
+        {
+            (_, SwitchoverMessageType.Reset) => new(
+                SwitchoverView.Initial with { State = SwitchoverState.Resetting, Current = message.Id, Reset = message.Id },
+                [new CancelAndResume(), new SendHello(message.Id)]),
 
-        // Each participant that gives up says so; one that is late must not end what was begun after the next reset.
-        (_, SwitchoverMessageType.Cancel) => message.AckId != Guid.Empty && message.AckId != view.Reset ? new(view, []) : new(
-            view with { State = SwitchoverState.Unknown, LastError = SwitchoverMessageText.ToText(message.Data) ?? view.LastError },
-            [new CancelAndResume()]),
-        (_, SwitchoverMessageType.Error) => message.AckId != view.Current ? new(view, []) : new(
-            view with { State = SwitchoverState.Unknown, LastError = SwitchoverMessageText.ToText(message.Data) ?? "an error that cannot be read" },
-            [new CancelAndResume()]),
-        (_, SwitchoverMessageType.Status) => message.AckId != view.Current ? new(view, []) : new(
-            view with { LastStatus = SwitchoverMessageText.ToText(message.Data) ?? view.LastStatus }, []),
-        (SwitchoverState.Unknown, _) => new(view, [new CancelAndResume()]),
-        _ when message.AckId != view.Current => Unexpected(view, message),
-        (SwitchoverState.Resetting, SwitchoverMessageType.Hello) => Register(view, message, self),
-        (SwitchoverState.Resetting, SwitchoverMessageType.ResetEnd) => new(view with { State = SwitchoverState.Idle, Current = message.Id }, []),
-        (SwitchoverState.Idle, SwitchoverMessageType.Execute) => new(
-            view with { State = SwitchoverState.Syncing, Current = message.Id },
-            view.Leader == self ? [new StartSync(message.Id)] : []),
-        (SwitchoverState.Syncing, SwitchoverMessageType.Pause) => new(
-            view with { State = SwitchoverState.Pausing, Current = message.Id },
-            view.Leader == self
-                ? [new PauseApplication(message.Id), new StartTimer(SwitchoverTimer.Pausing, message.Id)]
-                : [new PauseApplication(message.Id)]),
-        (SwitchoverState.Pausing, SwitchoverMessageType.Paused) when view.Nodes.ContainsKey(message.Node) => MarkPaused(view, message, self),
-        (SwitchoverState.Executing, SwitchoverMessageType.Done) => new(
-            view with { State = SwitchoverState.Done, Current = message.Id }, [new CancelAndResume()]),
-        _ => Unexpected(view, message),
-    };
+            // Each participant that gives up says so; one that is late must not end what was begun after the next reset.
+            (_, SwitchoverMessageType.Cancel) => message.AckId != Guid.Empty && message.AckId != view.Reset ? new(view, []) : new(
+                view with { State = SwitchoverState.Unknown, LastError = SwitchoverMessageText.ToText(message.Data) ?? view.LastError },
+                [new CancelAndResume()]),
+            (_, SwitchoverMessageType.Error) => message.AckId != view.Current ? new(view, []) : new(
+                view with
+                {
+                    State = SwitchoverState.Unknown,
+                    LastError = SwitchoverMessageText.ToText(message.Data) ?? "an error that cannot be read"
+                },
+                [new CancelAndResume()]),
+            (_, SwitchoverMessageType.Status) => message.AckId != view.Current ? new(view, []) : new(
+                view with { LastStatus = SwitchoverMessageText.ToText(message.Data) ?? view.LastStatus }, []),
+            (SwitchoverState.Unknown, _) => new(view, [new CancelAndResume()]),
+            _ when message.AckId != view.Current => Unexpected(view, message),
+            (SwitchoverState.Resetting, SwitchoverMessageType.Hello) => Register(view, message, self),
+            (SwitchoverState.Resetting, SwitchoverMessageType.ResetEnd) =>
+                new(view with { State = SwitchoverState.Idle, Current = message.Id }, []),
+            (SwitchoverState.Idle, SwitchoverMessageType.Execute) => new(
+                view with { State = SwitchoverState.Syncing, Current = message.Id },
+                view.Leader == self ? [new StartSync(message.Id)] : []),
+            (SwitchoverState.Syncing, SwitchoverMessageType.Pause) => new(
+                view with { State = SwitchoverState.Pausing, Current = message.Id },
+                view.Leader == self
+                    ? [new PauseApplication(message.Id), new StartTimer(SwitchoverTimer.Pausing, message.Id)]
+                    : [new PauseApplication(message.Id)]),
+            (SwitchoverState.Pausing, SwitchoverMessageType.Paused) when view.Nodes.ContainsKey(message.Node) =>
+                MarkPaused(view, message, self),
+            (SwitchoverState.Executing, SwitchoverMessageType.Done) => new(
+                view with { State = SwitchoverState.Done, Current = message.Id }, [new CancelAndResume()]),
+            _ => Unexpected(view, message),
+        };
 
     private static SwitchoverTransition Register(SwitchoverView view, SwitchoverMessage message, Guid self)
     {

@@ -24,7 +24,8 @@ public sealed record SwitchoverView
     public Guid? Leader { get; init; }
 
     /// <summary>Who answered the last reset.</summary>
-    public ImmutableSortedDictionary<Guid, SwitchoverNodeData> Nodes { get; init; } = ImmutableSortedDictionary<Guid, SwitchoverNodeData>.Empty;
+    public ImmutableSortedDictionary<Guid, SwitchoverNodeData> Nodes { get; init; } =
+        ImmutableSortedDictionary<Guid, SwitchoverNodeData>.Empty;
 
     /// <summary>Whose application is paused in this run.</summary>
     public ImmutableHashSet<Guid> Paused { get; init; } = [];
@@ -43,7 +44,8 @@ public sealed record SwitchoverView
 internal static class SwitchoverReplay
 {
     /// <summary>
-    /// Folds the log from its newest reset on. A participant's own timers are not in it: what they end stands in the log when somebody said so.
+    /// Folds the log from its newest reset on. A participant's own timers are not in it: what they end stands in the log when somebody said
+    /// so.
     /// </summary>
     public static async Task<SwitchoverView> ReadAsync(ISwitchoverLog log, CancellationToken cancellationToken)
     {

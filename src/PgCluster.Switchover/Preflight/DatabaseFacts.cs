@@ -197,7 +197,9 @@ internal sealed record DatabaseFacts
     /// <summary>Client connections of the database, ours aside.</summary>
     public IReadOnlyList<SessionFacts> Sessions { get; init; } = [];
 
-    /// <summary>State that an earlier switchover left in the database: idle, in_progress or use_next_db; empty when there was none.</summary>
+    /// <summary>
+    /// State that an earlier switchover left in the database: idle, in_progress or use_next_db; empty when there was none.
+    /// </summary>
     public string State { get; init; } = "";
 
     /// <summary>Whether a run holds its lock in the database.</summary>

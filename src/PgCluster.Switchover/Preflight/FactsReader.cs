@@ -5,7 +5,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Reads from both servers what <see cref="SwitchoverPreflight"/> judges. Changes nothing; every statement is bounded, and what cannot be read is a fact.
+/// Reads from both servers what <see cref="SwitchoverPreflight"/> judges. Changes nothing; every statement is bounded, and what cannot be
+/// read is a fact.
 /// </summary>
 internal static class FactsReader
 {
@@ -113,7 +114,8 @@ internal static class FactsReader
         ORDER BY 1
         """;
 
-    private const string Subscriptions = $"SELECT s.subname::text, pg_has_role(s.subowner, 'USAGE') FROM {ApplicationSubscriptions.Enabled} ORDER BY 1";
+    private const string Subscriptions =
+        $"SELECT s.subname::text, pg_has_role(s.subowner, 'USAGE') FROM {ApplicationSubscriptions.Enabled} ORDER BY 1";
 
     private const string Exclusions = $"""
         SELECT place::int, n.nspname || '.' || c.relname FROM unnest(@excluded) WITH ORDINALITY AS e (pattern, place)
@@ -139,7 +141,8 @@ internal static class FactsReader
         """;
 
     private const string Prepared =
-        "SELECT gid, database::text, owner::text, extract(epoch FROM clock_timestamp() - prepared)::float8 FROM pg_prepared_xacts ORDER BY prepared";
+        "SELECT gid, database::text, owner::text, extract(epoch FROM clock_timestamp() - prepared)::float8 FROM pg_prepared_xacts "
+            + "ORDER BY prepared";
 
     private const string Sessions = """
         SELECT coalesce(application_name, ''), usename::text, count(*)::int FROM pg_stat_activity
@@ -168,7 +171,9 @@ internal static class FactsReader
                 sides[0] with { UriForOtherProblem = options.SourceUriForTarget is { } forTarget ? Parse(forTarget).Problem : "" },
                 sides[1] with { UriForOtherProblem = options.TargetUriForSource is { } forSource ? Parse(forSource).Problem : "" })
             {
-                DumpMajor = options.CopySchema ? (await SchemaTool.FindAsync(sides[0].Major, sides[1].Major, time, cancellationToken).ConfigureAwait(false))?.Major : null,
+                DumpMajor = options.CopySchema
+                    ? (await SchemaTool.FindAsync(sides[0].Major, sides[1].Major, time, cancellationToken).ConfigureAwait(false))?.Major
+                    : null,
             };
             return source is null || target is null || sides.Any(s => s.Problem != DatabaseProblem.None)
                 ? facts
@@ -196,7 +201,8 @@ internal static class FactsReader
     }
 
     private static async Task<DatabaseFacts> SideAsync(
-        NpgsqlDataSource? database, LibpqUri? uri, string problem, SwitchoverOptions options, SwitchoverLimits limits, TimeProvider time, CancellationToken cancellationToken)
+        NpgsqlDataSource? database, LibpqUri? uri, string problem, SwitchoverOptions options, SwitchoverLimits limits, TimeProvider time,
+        CancellationToken cancellationToken)
     {
         if (database is null || uri is null)
         {
@@ -210,11 +216,17 @@ internal static class FactsReader
             facts = await PathAsync(database, facts, deadline.Token).ConfigureAwait(false);
 
             // Behind a pooler that changes backends nothing else that is read here could be trusted.
-            return facts.BackendChanges ? facts : await ReadSideAsync(database, facts, options, limits, deadline.Token).ConfigureAwait(false);
+            return facts.BackendChanges
+                ? facts
+                : await ReadSideAsync(database, facts, options, limits, deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return facts with { Problem = DatabaseProblem.Unreachable, ProblemText = Invariant($"it could not be read within {CatalogBudget.TotalSeconds:0} s") };
+            return facts with
+            {
+                Problem = DatabaseProblem.Unreachable,
+                ProblemText = Invariant($"it could not be read within {CatalogBudget.TotalSeconds:0} s")
+            };
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or SocketException)
         {
@@ -222,18 +234,24 @@ internal static class FactsReader
         }
     }
 
-    private static DatabaseFacts Failed(DatabaseFacts facts, Exception e) => e is PostgresException { SqlState: var state, MessageText: var text }
-        ? facts with
-        {
-            Problem = state.StartsWith("28", StringComparison.Ordinal)
-                || state is PostgresErrorCodes.InvalidCatalogName or PostgresErrorCodes.InsufficientPrivilege
-                ? DatabaseProblem.Denied
-                : DatabaseProblem.Unreachable,
-            ProblemText = $"{text} ({state})",
-        }
+    private static DatabaseFacts Failed(DatabaseFacts facts, Exception e) =>
+        e is PostgresException { SqlState: var state, MessageText: var text }
+            ? facts with
+            {
+                Problem = state.StartsWith("28", StringComparison.Ordinal)
+                    || state is PostgresErrorCodes.InvalidCatalogName or PostgresErrorCodes.InsufficientPrivilege
+                    ? DatabaseProblem.Denied
+                    : DatabaseProblem.Unreachable,
+                ProblemText = $"{text} ({state})",
+            }
 
-        // Without a cause in the network it is the login that the driver gave up: no password, or not the protection that was asked for.
-        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = DriverError.Describe(e) };
+            // Without a cause in the network it is the login that the driver gave up: no password, or not the protection that was asked
+            // for.
+            : facts with
+            {
+                Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable,
+                ProblemText = DriverError.Describe(e)
+            };
 
     private static async Task<DatabaseFacts> PathAsync(NpgsqlDataSource database, DatabaseFacts facts, CancellationToken cancellationToken)
     {
@@ -249,7 +267,8 @@ internal static class FactsReader
     }
 
     private static async Task<DatabaseFacts> ReadSideAsync(
-        NpgsqlDataSource database, DatabaseFacts facts, SwitchoverOptions options, SwitchoverLimits limits, CancellationToken cancellationToken)
+        NpgsqlDataSource database, DatabaseFacts facts, SwitchoverOptions options, SwitchoverLimits limits,
+        CancellationToken cancellationToken)
     {
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var connectionGuard = connection.ConfigureAwait(false);
@@ -294,22 +313,26 @@ internal static class FactsReader
 
         var relations = await ListAsync(Relations, row => (
             Name: row.GetString(0), Kind: row.GetString(1), Owned: row.GetBoolean(2), Trigger: row.GetBoolean(3), Read: row.GetBoolean(4),
-            Write: row.GetBoolean(5), Hides: row.GetBoolean(6), Tablespace: row.GetString(7), Forced: row.GetBoolean(8))).ConfigureAwait(false);
+            Write: row.GetBoolean(5), Hides: row.GetBoolean(6), Tablespace: row.GetString(7), Forced: row.GetBoolean(8)))
+            .ConfigureAwait(false);
         var carried = relations.Where(r => r.Kind is "r" or "S").ToList();
         var catalog = await CatalogReader.ReadAsync(database, options, cancellationToken).ConfigureAwait(false);
         var roles = await FlaggedAsync(UsedRoles).ConfigureAwait(false);
         var subscriptions = await FlaggedAsync(Subscriptions).ConfigureAwait(false);
-        var excluded = await ListAsync(Exclusions, row => (Pattern: options.ExcludedTables[row.GetInt32(0) - 1], Name: row.GetString(1))).ConfigureAwait(false);
+        var excluded = await ListAsync(Exclusions, row => (Pattern: options.ExcludedTables[row.GetInt32(0) - 1], Name: row.GetString(1)))
+            .ConfigureAwait(false);
         return facts with
         {
             State = hasState
-                ? (await NamesAsync($"SELECT current_state::text FROM {CatalogReader.OwnSchema}.{StateTable}").ConfigureAwait(false)).FirstOrDefault("")
+                ? (await NamesAsync($"SELECT current_state::text FROM {CatalogReader.OwnSchema}.{StateTable}").ConfigureAwait(false))
+                    .FirstOrDefault("")
                 : "",
             CanSetReplicationRole = await CanSetReplicationRoleAsync(connection, cancellationToken).ConfigureAwait(false),
             Locale = (await NamesAsync(Locale).ConfigureAwait(false))[0],
             CollationVersion = facts.Major >= 15 ? (await NamesAsync(CollationVersion).ConfigureAwait(false))[0] : "",
             Extensions = await PairsAsync("SELECT extname::text, extversion FROM pg_extension").ConfigureAwait(false),
-            AvailableExtensions = await PairsAsync("SELECT name::text, default_version FROM pg_available_extensions WHERE default_version IS NOT NULL")
+            AvailableExtensions = await PairsAsync(
+                "SELECT name::text, default_version FROM pg_available_extensions WHERE default_version IS NOT NULL")
                 .ConfigureAwait(false),
             Roles = await NamesAsync("SELECT rolname::text FROM pg_roles ORDER BY 1").ConfigureAwait(false),
             Logins = facts.Superuser ? await PairsAsync(Logins).ConfigureAwait(false) : facts.Logins,
@@ -317,14 +340,17 @@ internal static class FactsReader
             Grantees = [.. roles.Where(r => r.Flag).Select(r => r.Name)],
             Subscriptions = [.. subscriptions.Select(s => s.Name)],
             ForeignSubscriptions = [.. subscriptions.Where(s => !s.Flag).Select(s => s.Name)],
-            AllTablePublications = await NamesAsync("SELECT pubname::text FROM pg_publication WHERE puballtables ORDER BY 1").ConfigureAwait(false),
+            AllTablePublications = await NamesAsync("SELECT pubname::text FROM pg_publication WHERE puballtables ORDER BY 1")
+                .ConfigureAwait(false),
             Excluded = [.. excluded.Select(e => e.Name).Distinct()],
             UnmatchedExclusions = [.. options.ExcludedTables.Except(excluded.Select(e => e.Pattern))],
             WraparoundVacuums = await NamesAsync(WraparoundVacuums).ConfigureAwait(false),
             ForcedRowSecurity = [.. carried.Where(r => r.Forced).Select(r => r.Name)],
             Schemas = await NamesAsync(SchemaNames).ConfigureAwait(false),
             Catalog = catalog,
-            Changes = hasState ? await SchemaOutline.SinceKeptAsync(connection, catalog.Outline, cancellationToken).ConfigureAwait(false) : null,
+            Changes = hasState
+                ? await SchemaOutline.SinceKeptAsync(connection, catalog.Outline, cancellationToken).ConfigureAwait(false)
+                : null,
             Settings = await DatabaseSettings.ReadAsync(database, cancellationToken).ConfigureAwait(false),
             NotOwned = [.. carried.Where(r => r.Kind == "r" && !r.Owned).Select(r => r.Name)],
             NoTrigger = [.. carried.Where(r => !r.Trigger).Select(r => r.Name)],
@@ -340,22 +366,29 @@ internal static class FactsReader
             Publications = await NamesAsync(Publications).ConfigureAwait(false),
             LongestTransaction = (await ListAsync(LongestTransaction, Transaction).ConfigureAwait(false)).FirstOrDefault(),
             Prepared = await ListAsync(Prepared, Transaction).ConfigureAwait(false),
-            Sessions = await ListAsync(Sessions, row => new SessionFacts(row.GetString(0), row.GetString(1), row.GetInt32(2))).ConfigureAwait(false),
+            Sessions = await ListAsync(Sessions, row => new SessionFacts(row.GetString(0), row.GetString(1), row.GetInt32(2)))
+                .ConfigureAwait(false),
         };
 
-        Task<List<T>> ListAsync<T>(string sql, Func<NpgsqlDataReader, T> read) => FactsReader.ListAsync(connection, sql, options, read, cancellationToken);
+        Task<List<T>> ListAsync<T>(string sql, Func<NpgsqlDataReader, T> read) =>
+            FactsReader.ListAsync(connection, sql, options, read, cancellationToken);
 
         Task<List<string>> NamesAsync(string sql) => ListAsync(sql, row => row.GetString(0));
 
         Task<List<(string Name, bool Flag)>> FlaggedAsync(string sql) => ListAsync(sql, row => (row.GetString(0), row.GetBoolean(1)));
 
         async Task<IReadOnlyDictionary<string, string>> PairsAsync(string sql) =>
-            (await ListAsync(sql, row => (row.GetString(0), row.GetString(1))).ConfigureAwait(false)).ToDictionary(p => p.Item1, p => p.Item2);
+            (await ListAsync(sql, row => (row.GetString(0), row.GetString(1))).ConfigureAwait(false))
+                .ToDictionary(p => p.Item1, p => p.Item2);
     }
 
-    /// <summary>What only both together show: whether they are one, whether they reach each other, and whether the tables that will be filled are empty.</summary>
+    /// <summary>
+    /// What only both together show: whether they are one, whether they reach each other, and whether the tables that will be filled are
+    /// empty.
+    /// </summary>
     private static async Task<SwitchoverFacts> TogetherAsync(
-        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
+        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, TimeProvider time,
+        CancellationToken cancellationToken)
     {
         var side = facts.Source;
         try
@@ -363,7 +396,9 @@ internal static class FactsReader
             var holder = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var holderGuard = holder.ConfigureAwait(false);
             var logical = options.Engine != SwitchoverEngine.Changelog;
-            var from = facts.Source.Catalog.Tables.Count == 0 ? facts.Source : await Trials.OfRowsAsync(holder, facts.Source, options, cancellationToken).ConfigureAwait(false);
+            var from = facts.Source.Catalog.Tables.Count == 0
+                ? facts.Source
+                : await Trials.OfRowsAsync(holder, facts.Source, options, cancellationToken).ConfigureAwait(false);
             if (options.CopySchema && from.Catalog.ForeignKeys.Count > 0)
             {
                 facts = facts with { Orphans = await Orphans.FindAsync(holder, options, time, cancellationToken).ConfigureAwait(false) };
@@ -371,7 +406,9 @@ internal static class FactsReader
 
             if (logical && options.WayBack)
             {
-                from = await Trials.OfSubscriptionAsync(holder, from, facts.Target, options.TargetUri, options.TargetUriForSource, cancellationToken).ConfigureAwait(false);
+                from = await Trials.OfSubscriptionAsync(
+                    holder, from, facts.Target, options.TargetUri, options.TargetUriForSource, cancellationToken)
+                    .ConfigureAwait(false);
             }
 
             // Of the transaction, not the session: it is let go with the backend that took it, whatever stands in between.
@@ -391,7 +428,9 @@ internal static class FactsReader
                     """),
                 cancellationToken).ConfigureAwait(false);
             var to = logical
-                ? await Trials.OfSubscriptionAsync(connection, facts.Target, from, options.SourceUri, options.SourceUriForTarget, cancellationToken).ConfigureAwait(false)
+                ? await Trials.OfSubscriptionAsync(
+                    connection, facts.Target, from, options.SourceUri, options.SourceUriForTarget, cancellationToken)
+                    .ConfigureAwait(false)
                 : facts.Target;
             return facts with
             {
@@ -408,14 +447,18 @@ internal static class FactsReader
         }
     }
 
-    private static async Task<IReadOnlyList<string>> NotEmptyAsync(NpgsqlConnection connection, SwitchoverFacts facts, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyList<string>> NotEmptyAsync(
+        NpgsqlConnection connection, SwitchoverFacts facts, CancellationToken cancellationToken)
     {
         var there = facts.Target.Catalog.Tables.ToDictionary(t => t.Name, t => t.UsersRows);
         var closed = facts.Target.NotReadable.ToHashSet(StringComparer.Ordinal);
         var found = new List<string>();
-        foreach (var tables in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.ContainsKey(n) && !closed.Contains($"{n}")).Chunk(TablesAtOnce))
+        foreach (var tables in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.ContainsKey(n) && !closed.Contains($"{n}"))
+            .Chunk(TablesAtOnce))
         {
-            var sql = string.Join(" UNION ALL ", tables.Select(n => $"SELECT {TableName.Literal($"{n}")}::text WHERE EXISTS (SELECT FROM ONLY {n.Sql} {there[n]})"));
+            var sql = string.Join(
+                " UNION ALL ",
+                tables.Select(n => $"SELECT {TableName.Literal($"{n}")}::text WHERE EXISTS (SELECT FROM ONLY {n.Sql} {there[n]})"));
             found.AddRange(await ListAsync(connection, sql, null, row => row.GetString(0), cancellationToken).ConfigureAwait(false));
         }
 
@@ -426,7 +469,8 @@ internal static class FactsReader
     {
         try
         {
-            await ListAsync(connection, "SET LOCAL session_replication_role = replica", null, _ => true, cancellationToken).ConfigureAwait(false);
+            await ListAsync(connection, "SET LOCAL session_replication_role = replica", null, _ => true, cancellationToken)
+                .ConfigureAwait(false);
             return true;
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
@@ -437,15 +481,20 @@ internal static class FactsReader
 
     /// <summary>Each statement in a transaction of its own, so that nothing it sets outlives it.</summary>
     internal static async Task<List<T>> ListAsync<T>(
-        NpgsqlConnection connection, string sql, SwitchoverOptions? options, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken)
+        NpgsqlConnection connection, string sql, SwitchoverOptions? options, Func<NpgsqlDataReader, T> read,
+        CancellationToken cancellationToken)
     {
         var transaction = await connection.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
         await using var transactionGuard = transaction.ConfigureAwait(false);
         await Sql.ExecuteAsync(
-            connection, Invariant($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog; SET LOCAL jit = off"), cancellationToken)
+            connection,
+            Invariant($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog; SET LOCAL jit = off"),
+            cancellationToken)
             .ConfigureAwait(false);
-        return await Sql.QueryAsync(connection, options is null ? sql : CatalogReader.WithValues(sql, options), read, cancellationToken).ConfigureAwait(false);
+        return await Sql.QueryAsync(connection, options is null ? sql : CatalogReader.WithValues(sql, options), read, cancellationToken)
+            .ConfigureAwait(false);
     }
 
-    private static TransactionFacts Transaction(NpgsqlDataReader row) => new(row.GetString(0), row.GetString(1), row.GetString(2), row.GetDouble(3));
+    private static TransactionFacts Transaction(NpgsqlDataReader row) =>
+        new(row.GetString(0), row.GetString(1), row.GetString(2), row.GetDouble(3));
 }

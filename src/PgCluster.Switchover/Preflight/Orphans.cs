@@ -27,10 +27,12 @@ internal sealed record Orphans(IReadOnlyList<string> Found, IReadOnlyList<string
     // For all of them together: the source serves its application meanwhile.
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(15);
 
-    internal static async Task<Orphans> FindAsync(NpgsqlConnection source, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
+    internal static async Task<Orphans> FindAsync(
+        NpgsqlConnection source, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
         List<string> found = [], open = [];
-        var keys = await FactsReader.ListAsync(source, Keys, options, row => (row.GetString(0), row.GetString(1)), cancellationToken).ConfigureAwait(false);
+        var keys = await FactsReader.ListAsync(source, Keys, options, row => (row.GetString(0), row.GetString(1)), cancellationToken)
+            .ConfigureAwait(false);
         var began = time.GetTimestamp();
         foreach (var (name, query) in keys)
         {

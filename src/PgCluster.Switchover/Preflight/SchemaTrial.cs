@@ -3,7 +3,9 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>The check that needs the schema on the target: a trial restore where the run brings it, a comparison where it is there.</summary>
+/// <summary>
+/// The check that needs the schema on the target: a trial restore where the run brings it, a comparison where it is there.
+/// </summary>
 internal static partial class SchemaTrial
 {
     private const string Name = "SchemaRestore";
@@ -26,7 +28,8 @@ internal static partial class SchemaTrial
             }
 
             using var schema = new SchemaTransfer(databases, options, null, time);
-            return Judge(await SwitchoverSession.GuardAsync("Trying the schema", () => schema.TryAsync(limit.Token)).ConfigureAwait(false), options);
+            return Judge(
+                await SwitchoverSession.GuardAsync("Trying the schema", () => schema.TryAsync(limit.Token)).ConfigureAwait(false), options);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -50,14 +53,18 @@ internal static partial class SchemaTrial
 
         // Only the first line of the statement: the options of a user mapping follow on the next.
         var (error, statement) = (Error().Matches(said).LastOrDefault(), Statement().Match(said));
-        var evidence = error is null ? said.Trim() : error.Groups["text"].Value + (statement.Success ? $" ({statement.Groups[1].Value.Trim()})" : "");
+        var evidence = error is null
+            ? said.Trim()
+            : error.Groups["text"].Value + (statement.Success ? $" ({statement.Groups[1].Value.Trim()})" : "");
         return error?.Groups["state"].Value switch
         {
             PostgresErrorCodes.OutOfMemory => Untried(Name, "the target has no room for the locks of the whole schema in one transaction"),
             PostgresErrorCodes.InsufficientPrivilege when !options.NoOwner =>
                 Refused("use -NoOwner to give all objects to the target's role, or grant that role what it lacks"),
             PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.UndefinedObject =>
-                Refused("create that object on the target if it is not moved; otherwise break its dependency cycle, which pg_dump cannot order"),
+                Refused(
+                    "create that object on the target if it is not moved; otherwise break its dependency cycle, "
+                        + "which pg_dump cannot order"),
             _ => Refused("correct that on either side, or bring the schema over yourself and leave -CopySchema out"),
         };
 

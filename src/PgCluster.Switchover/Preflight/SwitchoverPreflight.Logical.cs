@@ -14,9 +14,12 @@ internal static partial class SwitchoverPreflight
             yield return Subscriber("LogicalWayBackSource", facts.Source, facts.Target);
         }
 
-        yield return Some("LogicalUnlogged", CheckStatus.Failed, [.. facts.Source.Catalog.Tables.Where(t => t.Unlogged).Select(t => $"{t.Name}")],
-            "unlogged tables, which logical replication does not carry", "exclude them, ALTER TABLE … SET LOGGED, or use the changelog engine");
-        yield return Some("LogicalKeys", CheckStatus.Warning, [.. facts.Source.Catalog.Tables.Where(WithoutIdentity).Select(t => $"{t.Name}")],
+        yield return Some(
+            "LogicalUnlogged", CheckStatus.Failed, [.. facts.Source.Catalog.Tables.Where(t => t.Unlogged).Select(t => $"{t.Name}")],
+            "unlogged tables, which logical replication does not carry",
+            "exclude them, ALTER TABLE … SET LOGGED, or use the changelog engine");
+        yield return Some(
+            "LogicalKeys", CheckStatus.Warning, [.. facts.Source.Catalog.Tables.Where(WithoutIdentity).Select(t => $"{t.Name}")],
             "tables without a replica identity get REPLICA IDENTITY FULL: each update and delete searches the whole table on the target",
             "give them a primary key, or REPLICA IDENTITY USING INDEX with a unique index, or exclude them");
         yield return Ownership("LogicalOwnership", facts.Source);
@@ -33,8 +36,13 @@ internal static partial class SwitchoverPreflight
 
         var tables = facts.Source.Catalog.Tables;
         yield return Some("LogicalEquality", CheckStatus.Failed,
-            [.. tables.Where(t => t.Key.Count == 0).SelectMany(t => t.CopiedColumns.Where(c => facts.Source.UncomparableTypes.Contains(c.Type)).Select(c => $"{t.Name}.{c.Name} ({c.Type})"))],
-            "columns that cannot be compared, in tables without a key: the first update or delete would stop replication", "give the tables a primary key, or exclude them");
+            [
+                .. tables.Where(t => t.Key.Count == 0).SelectMany(
+                    t => t.CopiedColumns.Where(c => facts.Source.UncomparableTypes.Contains(c.Type))
+                        .Select(c => $"{t.Name}.{c.Name} ({c.Type})"))
+            ],
+            "columns that cannot be compared, in tables without a key: the first update or delete would stop replication",
+            "give the tables a primary key, or exclude them");
         yield return Some("LogicalGenerated", CheckStatus.Failed,
             facts.Source.Major >= 18 || (options.WayBack && facts.Target.Major >= 18) ? [.. tables.SelectMany(GeneratedIdentity)] : [],
             "generated columns in a replica identity: from PostgreSQL 18 on the application's updates and deletes would be refused",
@@ -42,12 +50,17 @@ internal static partial class SwitchoverPreflight
         yield return Some("LogicalExpressions", CheckStatus.Failed, [.. facts.Source.PathBound.Select(e => e.Text)],
             "expressions that fail with the empty search_path of replication's workers", OwnPath);
         yield return Some("LogicalSlotLimits", CheckStatus.Warning,
-            [.. facts.Source.SlotLimits.Select(l => $"{l} on the source"), .. facts.Target.SlotLimits.Where(_ => options.WayBack).Select(l => $"{l} on the target")],
-            "nobody reads the run's slot while rows are copied or compared, and beyond these limits the server gives it up", "raise them for as long as the run takes");
+            [
+                .. facts.Source.SlotLimits.Select(l => $"{l} on the source"),
+                .. facts.Target.SlotLimits.Where(_ => options.WayBack).Select(l => $"{l} on the target")
+            ],
+            "nobody reads the run's slot while rows are copied or compared, and beyond these limits the server gives it up",
+            "raise them for as long as the run takes");
     }
 
     private static IEnumerable<string> GeneratedIdentity(SwitchoverTable table) =>
-        table.Columns.Where(c => c.Generated && (table.Key.Count == 0 || table.ReplicaIdentity == 'f' || table.Key.Contains(c.Name))).Select(c => $"{table.Name}.{c.Name}");
+        table.Columns.Where(c => c.Generated && (table.Key.Count == 0 || table.ReplicaIdentity == 'f' || table.Key.Contains(c.Name)))
+            .Select(c => $"{table.Name}.{c.Name}");
 
     private static PreflightCheck Route(string name, DatabaseFacts subscriber, DatabaseFacts publisher, string option)
     {
@@ -56,17 +69,21 @@ internal static partial class SwitchoverPreflight
             : $"a password: {subscriber.User} is no superuser, so it has to be given here, and {publisher.Address} has to ask for it";
         return subscriber.SubscriptionProblem switch
         {
-            null => Warn(name, $"whether the server of {subscriber.Address} reaches {publisher.Address} could not be tried", "see to the other checks first"),
+            null => Warn(
+                name, $"whether the server of {subscriber.Address} reaches {publisher.Address} could not be tried",
+                "see to the other checks first"),
             "" => Pass(name, $"the server of {subscriber.Address} reaches {publisher.Address}"),
             var problem => Fail(name, $"the server of {subscriber.Address} cannot subscribe to {publisher.Address}: {problem}",
                 $"see to network, pg_hba.conf and {password}; or give {option}, or use the changelog engine"),
         };
     }
 
-    private static PreflightCheck Ownership(string name, DatabaseFacts side) => Some(name, CheckStatus.Failed, side.Superuser ? [] : side.NotOwned,
-        $"tables that {side.User} does not own and so cannot publish", "connect as their owner, as a member of it, or as a superuser");
+    private static PreflightCheck Ownership(string name, DatabaseFacts side) =>
+        Some(name, CheckStatus.Failed, side.Superuser ? [] : side.NotOwned,
+            $"tables that {side.User} does not own and so cannot publish", "connect as their owner, as a member of it, or as a superuser");
 
-    private static bool WithoutIdentity(SwitchoverTable table) => table.ReplicaIdentity == 'n' || (table.ReplicaIdentity != 'f' && table.Key.Count == 0);
+    private static bool WithoutIdentity(SwitchoverTable table) =>
+        table.ReplicaIdentity == 'n' || (table.ReplicaIdentity != 'f' && table.Key.Count == 0);
 
     private static PreflightCheck Publisher(string name, DatabaseFacts side, int slots)
     {
@@ -97,7 +114,8 @@ internal static partial class SwitchoverPreflight
         }
 
         return Needs(name, side, missing,
-            Invariant($"wal_level {side.WalLevel}, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL senders free"));
+            Invariant($"wal_level {side.WalLevel}, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL ")
+                + Invariant($"senders free"));
     }
 
     private static PreflightCheck Subscriber(string name, DatabaseFacts side, DatabaseFacts publisher)
@@ -110,13 +128,16 @@ internal static partial class SwitchoverPreflight
 
         if (side.UsedApplyWorkers > 0 && side.UsedApplyWorkers >= side.MaxApplyWorkers)
         {
-            missing.Add(Invariant($"subscriptions take all {side.MaxApplyWorkers} max_logical_replication_workers (a switchover has one until it is completed or reset)"));
+            missing.Add(
+                Invariant($"subscriptions take all {side.MaxApplyWorkers} max_logical_replication_workers (a switchover has one until it ")
+                    + Invariant($"is completed or reset)"));
         }
 
         // A subscription keeps its place in a replication origin.
         if (side.MaxOrigins < 1)
         {
-            missing.Add("there is no room for a replication origin: max_replication_slots, from 18 on max_active_replication_origins, is 0");
+            missing.Add(
+                "there is no room for a replication origin: max_replication_slots, from 18 on max_active_replication_origins, is 0");
         }
 
         if (!side.MaySubscribe)
@@ -126,7 +147,8 @@ internal static partial class SwitchoverPreflight
                 : $"{side.User} is no superuser, which a subscription needs before PostgreSQL 16");
         }
 
-        return Needs(name, side, missing, Invariant($"{side.MaxApplyWorkers} apply workers, and {side.User} may subscribe to {publisher.Address}"));
+        return Needs(
+            name, side, missing, Invariant($"{side.MaxApplyWorkers} apply workers, and {side.User} may subscribe to {publisher.Address}"));
     }
 
     private static PreflightCheck Needs(string name, DatabaseFacts side, List<string> missing, string evidence) => missing.Count > 0

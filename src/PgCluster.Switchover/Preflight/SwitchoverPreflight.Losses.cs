@@ -11,7 +11,8 @@ internal static partial class SwitchoverPreflight
             nameof(SwitchoverRisk.AllTablePublications),
             sides.Any(s => s is { AllTablePublications.Count: > 0, HasSubscribers: true }) ? CheckStatus.Failed : CheckStatus.Warning,
             [.. sides.SelectMany(s => s.AllTablePublications.Select(p => $"{p} in {s.Address}"))],
-            $"publications FOR ALL TABLES would publish the tables of schema {CatalogReader.OwnSchema}, and a subscriber that lacks them stops",
+            $"publications FOR ALL TABLES would publish the tables of schema {CatalogReader.OwnSchema}, and a subscriber that "
+                + $"lacks them stops",
             "drop each publication and create it again FOR TABLE … or FOR TABLES IN SCHEMA …, in one transaction");
         return UnlessAccepted(check, SwitchoverRisk.AllTablePublications, options);
     }
@@ -28,7 +29,8 @@ internal static partial class SwitchoverPreflight
         yield return UnlessAccepted(SubscriptionCheck(source), SwitchoverRisk.Subscriptions, options);
         yield return AllTablePublications(facts, options);
         yield return Exclusions(source);
-        yield return Some("MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are filled once, after the copy",
+        yield return Some(
+            "MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are filled once, after the copy",
             "REFRESH MATERIALIZED VIEW on the target after the flip where they have to be newer");
         yield return Some("ForeignTables", CheckStatus.Warning, source.ForeignTables, "foreign tables: their rows stay where they are",
             "see that the target's server reaches them");
@@ -46,7 +48,8 @@ internal static partial class SwitchoverPreflight
         yield return Some("Tablespaces", CheckStatus.Warning, options.CopySchema ? source.Tablespaces : [],
             "tablespaces of the source are not brought over: all lies in the default one",
             "move tables afterwards, or bring the schema over yourself");
-        yield return Some("Publications", CheckStatus.Warning, source.Publications, "publications and subscriptions of the source are not brought over",
+        yield return Some(
+            "Publications", CheckStatus.Warning, source.Publications, "publications and subscriptions of the source are not brought over",
             "create them on the target after the switchover");
         foreach (var check in ForeignKeys(source))
         {
@@ -59,10 +62,13 @@ internal static partial class SwitchoverPreflight
         const string Name = nameof(SwitchoverRisk.LargeObjects);
         var objects = Invariant($"{source.LargeObjects}{(source.LargeObjects >= 1_000_000 ? " or more" : "")} large objects");
         return source.LargeObjects == 0 ? Pass(Name, "none")
-            : options.Schemas.Count > 0 ? Fail(Name, $"{objects} belong to no schema, and a move of chosen schemas does not carry them", "move the whole database")
+            : options.Schemas.Count > 0
+                ? Fail(Name, $"{objects} belong to no schema, and a move of chosen schemas does not carry them", "move the whole database")
             : source.Superuser ? Pass(Name, $"{objects} are carried")
             : Fail(
-                Name, $"of {objects}, only those that {source.User} can read are carried, and the old database would continue to take writes to them",
+                Name,
+                $"of {objects}, only those that {source.User} can read are carried, and the old database would continue to take "
+                    + $"writes to them",
                 "connect to the source as a superuser");
     }
 
@@ -82,5 +88,7 @@ internal static partial class SwitchoverPreflight
     private static PreflightCheck Exclusions(DatabaseFacts source) => source.UnmatchedExclusions.Count > 0
         ? Some("ExcludedTables", CheckStatus.Failed, source.UnmatchedExclusions, "patterns that match no table or sequence of the source",
             "write each as schema.table, with * and ? as wildcards") with { Reason = Reason.InvalidArgument }
-        : Some("ExcludedTables", CheckStatus.Warning, source.Excluded, "tables and sequences whose content is not moved", "see that this is meant");
+        : Some(
+            "ExcludedTables", CheckStatus.Warning, source.Excluded, "tables and sequences whose content is not moved",
+            "see that this is meant");
 }

@@ -90,31 +90,40 @@ internal static partial class SwitchoverPreflight
     private static PreflightCheck Uri(string name, DatabaseFacts side) => side.Problem == DatabaseProblem.Uri
         ? Fail(name, side.ProblemText, "give a libpq URI: postgresql://user@host:port/database", Reason.InvalidArgument)
         : side.UriForOtherProblem.Length > 0
-            ? Fail(name, $"how the other server reaches this one: {side.UriForOtherProblem}", "give a libpq URI: postgresql://user@host:port/database",
+            ? Fail(name, $"how the other server reaches this one: {side.UriForOtherProblem}",
+                "give a libpq URI: postgresql://user@host:port/database",
                 Reason.InvalidArgument)
             : Pass(name, $"it leads to {side.Address}");
 
     private static PreflightCheck Reachable(string name, DatabaseFacts side) => side.Problem switch
     {
-        DatabaseProblem.Unreachable or DatabaseProblem.Denied when side.LacksHost => Fail(name, $"the URI names no host, so {side.Address} was tried: {side.ProblemText}",
-            "name the host; for the socket that psql takes, add host=/var/run/postgresql", Reason.PostgresUnavailable),
+        DatabaseProblem.Unreachable or DatabaseProblem.Denied when side.LacksHost =>
+            Fail(name, $"the URI names no host, so {side.Address} was tried: {side.ProblemText}",
+                "name the host; for the socket that psql takes, add host=/var/run/postgresql", Reason.PostgresUnavailable),
         DatabaseProblem.Unreachable => Fail(name, $"{side.Address} does not answer: {side.ProblemText}",
             "see that the server runs and can be reached from here",
             Reason.PostgresUnavailable),
-        DatabaseProblem.Denied => Fail(name, $"{side.Address} refuses: {side.ProblemText}", "see to the role, its password, pg_hba.conf and its rights",
-            Reason.PostgresUnavailable),
+        DatabaseProblem.Denied =>
+            Fail(name, $"{side.Address} refuses: {side.ProblemText}", "see to the role, its password, pg_hba.conf and its rights",
+                Reason.PostgresUnavailable),
         DatabaseProblem.Uri => Pass(name, ""),
         _ => Pass(name, $"{side.Address} answers as PostgreSQL {side.Version} to {side.User}"),
     };
 
     private static PreflightCheck SameDatabase(SwitchoverFacts facts) => facts.SameDatabase
-        ? Fail("SameDatabase", $"a lock taken in {facts.Source.Address} is seen in {facts.Target.Address}: both are the same database", "give another target")
+        ? Fail(
+            "SameDatabase", $"a lock taken in {facts.Source.Address} is seen in {facts.Target.Address}: both are the same database",
+            "give another target")
         : Pass("SameDatabase", "a lock taken in the source is not seen in the target");
 
     private static PreflightCheck Direct(string name, DatabaseFacts side) => side.BackendChanges
-        ? Fail(name, "the backend changes between statements: a pooler in transaction or statement mode stands in between", "give the server's own address")
+        ? Fail(
+            name, "the backend changes between statements: a pooler in transaction or statement mode stands in between",
+            "give the server's own address")
         : side.Relayed
-            ? Warn(name, "the backend is not the one the connection was made with: something stands in between", "give the server's own address")
+            ? Warn(
+                name, "the backend is not the one the connection was made with: something stands in between",
+                "give the server's own address")
             : Pass(name, "connections lead straight to one backend");
 
     private static PreflightCheck Versions(SwitchoverFacts facts)
@@ -124,7 +133,8 @@ internal static partial class SwitchoverPreflight
         return facts.Source.VersionNumber < OldestVersion || facts.Target.VersionNumber < OldestVersion
             ? Fail(Name, evidence, "PostgreSQL 12 is the oldest that is supported")
             : facts.Target.Major < facts.Source.Major
-                ? Warn(Name, evidence + ": back to an older major version, where types, functions and settings of the newer one are missing",
+                ? Warn(
+                    Name, evidence + ": back to an older major version, where types, functions and settings of the newer one are missing",
                     "try the application and the schema on the older version first")
                 : PostgresVersions.Warning(facts.Target.Major) is { } untested
                     ? Warn(Name, $"{evidence}: {untested}", PostgresVersions.Remedy)
@@ -153,7 +163,10 @@ internal static partial class SwitchoverPreflight
     private static IEnumerable<PreflightCheck> ChangelogChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         yield return Some("ChangelogKeys", CheckStatus.Failed,
-            [.. facts.Source.Catalog.Tables.Where(t => t.Key.Count == 0).Select(t => $"{t.Name}{(t.HasDeferrableKey ? " (its primary key is deferrable)" : "")}")],
+            [
+                .. facts.Source.Catalog.Tables.Where(t => t.Key.Count == 0)
+                    .Select(t => $"{t.Name}{(t.HasDeferrableKey ? " (its primary key is deferrable)" : "")}")
+            ],
             "tables without a key, whose changed rows cannot be named",
             "give them a primary key that is not deferrable or REPLICA IDENTITY USING INDEX, exclude them, or use the logical engine");
         yield return Triggers("ChangelogSource", facts.Source);
@@ -172,11 +185,14 @@ internal static partial class SwitchoverPreflight
 
     private static PreflightCheck Silent(string name, DatabaseFacts side) => side.CanSetReplicationRole
         ? Pass(name, $"{side.User} may set session_replication_role in {side.Address}")
-        : Fail(name, $"{side.User} may not set session_replication_role in {side.Address}: triggers and foreign keys would act on carried rows",
+        : Fail(name,
+            $"{side.User} may not set session_replication_role in {side.Address}: triggers and foreign keys would act on carried rows",
             "connect as a superuser, or GRANT SET ON PARAMETER session_replication_role (15 and later)");
 
     private static PreflightCheck Schemas(DatabaseFacts source, SwitchoverOptions options) =>
-        Some("Schemas", CheckStatus.Failed, [.. options.Schemas.Except(source.Schemas)], "schemas the source does not have", "correct the names");
+        Some(
+            "Schemas", CheckStatus.Failed, [.. options.Schemas.Except(source.Schemas)], "schemas the source does not have",
+            "correct the names");
 
     private static IEnumerable<PreflightCheck> ContentChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
@@ -187,13 +203,17 @@ internal static partial class SwitchoverPreflight
             : Pass("Tables", Invariant($"{source.Catalog.Tables.Count} tables, {source.Catalog.Sequences.Count} sequences"));
         yield return Some("SourceReadable", CheckStatus.Failed, source.NotReadable, $"objects that {source.User} cannot read",
             "GRANT SELECT on them, or exclude them");
-        yield return Some("RowSecurity", CheckStatus.Failed, source.RowSecurity, $"tables of which row security hides rows from {source.User}",
+        yield return Some(
+            "RowSecurity", CheckStatus.Failed, source.RowSecurity, $"tables of which row security hides rows from {source.User}",
             "connect as a role with BYPASSRLS, or as their owner");
-        yield return Some("TargetRowSecurity", CheckStatus.Failed, target.BypassesRowSecurity ? [] : [.. source.ForcedRowSecurity.Union(target.RowSecurity)],
+        yield return Some("TargetRowSecurity", CheckStatus.Failed,
+            target.BypassesRowSecurity ? [] : [.. source.ForcedRowSecurity.Union(target.RowSecurity)],
             $"tables whose row security would apply to {target.User} on the target, which then cannot write the carried rows",
             "connect to the target as a role with BYPASSRLS");
         yield return options.CopySchema && !target.CanCreate
-            ? Fail("TargetRights", $"{target.User} may not CREATE a schema in {target.Address}", "GRANT CREATE ON DATABASE, or connect as its owner")
+            ? Fail(
+                "TargetRights", $"{target.User} may not CREATE a schema in {target.Address}",
+                "GRANT CREATE ON DATABASE, or connect as its owner")
             : Some("TargetRights", CheckStatus.Failed, target.NotWritable, $"objects that {target.User} may not write on the target",
             "connect as their owner or a superuser");
         yield return source.Encoding == target.Encoding
@@ -208,19 +228,24 @@ internal static partial class SwitchoverPreflight
         {
             yield return SchemaToolRule.Check(facts.DumpMajor, source.Major, target.Major);
             var there = target.Catalog.Tables.Where(t => !t.OfExtension).Select(t => t.Name).Concat(target.Catalog.Parents).ToHashSet();
-            string[] both = [.. source.Catalog.Tables.Select(t => t.Name).Concat(source.Catalog.Parents).Where(there.Contains).Select(n => $"{n}")];
+            string[] both =
+                [.. source.Catalog.Tables.Select(t => t.Name).Concat(source.Catalog.Parents).Where(there.Contains).Select(n => $"{n}")];
             yield return facts.Resumes && both.Length > 0
                 ? Pass("TargetSchema", Invariant($"{both.Length} tables are there from the interrupted run"))
-                : Some("TargetSchema", CheckStatus.Failed, both, "tables that are on the target already, so that the schema cannot be brought over",
+                : Some("TargetSchema", CheckStatus.Failed, both,
+                    "tables that are on the target already, so that the schema cannot be brought over",
                     "empty the target's database, or leave CopySchema out");
         }
         else
         {
             var differences = SchemaComparison.Compare(source.Catalog, target.Catalog);
             yield return differences.Any(d => d.Refuses)
-                ? Some("Schema", CheckStatus.Failed, Texts(differences.Where(d => d.Refuses)), "differences of the schema that would lose or refuse rows",
+                ? Some("Schema", CheckStatus.Failed, Texts(differences.Where(d => d.Refuses)),
+                    "differences of the schema that would lose or refuse rows",
                     "bring the target's schema in line, or use CopySchema with an empty target")
-                : Some("Schema", CheckStatus.Warning, Texts(differences), "differences of the schema that no row fails on", "see whether they are meant");
+                : Some(
+                    "Schema", CheckStatus.Warning, Texts(differences), "differences of the schema that no row fails on",
+                    "see whether they are meant");
         }
 
         var carried = source.Catalog.Tables.Where(t => t.OfExtension || !options.CopySchema).Select(t => $"{t.Name}").ToHashSet();
@@ -228,7 +253,9 @@ internal static partial class SwitchoverPreflight
         yield return facts.Resumes && filled.Length > 0
             ? Pass("TargetEmpty", Invariant($"{filled.Length} tables hold rows of the interrupted run"))
             : options.TruncateTarget
-            ? Some("TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed", "see that nobody needs them")
+            ? Some(
+                "TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed",
+                "see that nobody needs them")
             : Some("TargetEmpty", CheckStatus.Failed, filled, "tables of the target that hold rows", "empty them, or use TruncateTarget");
 
         yield return Warn("DiskSpace",
@@ -245,7 +272,8 @@ internal static partial class SwitchoverPreflight
                 "create the target's database with the source's locale")
             : source.CollationVersion != target.CollationVersion && source.CollationVersion.Length > 0 && target.CollationVersion.Length > 0
                 ? Warn(Name,
-                    $"{source.Locale}, version {source.CollationVersion} on the source and {target.CollationVersion} on the target: texts may sort differently",
+                    $"{source.Locale}, version {source.CollationVersion} on the source and {target.CollationVersion} on the target: "
+                        + $"texts may sort differently",
                     "nothing for indexes, which the target builds anew; range-partitioned tables by text need a look")
                 : Pass(Name, source.Locale);
     }
@@ -261,7 +289,8 @@ internal static partial class SwitchoverPreflight
                 ?? (options.CopySchema ? target.AvailableExtensions.GetValueOrDefault(extension) : null);
             if (there is null)
             {
-                missing.Add(target.AvailableExtensions.ContainsKey(extension) ? $"{extension} (available)" : $"{extension} (not available)");
+                missing.Add(
+                    target.AvailableExtensions.ContainsKey(extension) ? $"{extension} (available)" : $"{extension} (not available)");
             }
             else if (CompareVersions(there, version) < 0)
             {
@@ -273,7 +302,9 @@ internal static partial class SwitchoverPreflight
             ? Some(Name, CheckStatus.Failed, missing, "extensions of the source that the target lacks",
                 "install their packages, and CREATE EXTENSION without CopySchema")
             : older.Count > 0
-                ? Some(Name, CheckStatus.Warning, older, "extensions that are older on the target", "ALTER EXTENSION … UPDATE, or install newer packages")
+                ? Some(
+                    Name, CheckStatus.Warning, older, "extensions that are older on the target",
+                    "ALTER EXTENSION … UPDATE, or install newer packages")
                 : Pass(Name, Invariant($"{source.Extensions.Count} of the source, none missing or older on the target"));
     }
 
@@ -287,17 +318,25 @@ internal static partial class SwitchoverPreflight
 
     private static PreflightCheck Muted(string name, DatabaseFacts side) => Some(name, CheckStatus.Failed,
         [.. side.ReplicaTriggers.Where(t => side.NotOwned.Any(table => t.StartsWith(table + ".", StringComparison.Ordinal)))],
-        $"triggers ENABLE ALWAYS or REPLICA would act on carried rows a second time, and {side.User} may not mute them", "connect as the owner of their tables");
+        $"triggers ENABLE ALWAYS or REPLICA would act on carried rows a second time, and {side.User} may not mute them",
+        "connect as the owner of their tables");
 
     private static IEnumerable<PreflightCheck> ForeignKeys(DatabaseFacts source)
     {
         var catalog = source.Catalog;
         var moved = catalog.Tables.Select(t => t.Name).Concat(catalog.Parents).ToHashSet();
         yield return Some("ForeignKeysOut", CheckStatus.Failed,
-            [.. catalog.ForeignKeys.Where(f => moved.Contains(f.Table) && !moved.Contains(f.Referenced)).Select(f => $"{f.Table} to {f.Referenced}")],
-            "foreign keys from tables that are moved to tables that are not: the rows referred to would be missing", "move both, or drop the foreign key");
+            [
+                .. catalog.ForeignKeys.Where(f => moved.Contains(f.Table) && !moved.Contains(f.Referenced))
+                    .Select(f => $"{f.Table} to {f.Referenced}")
+            ],
+            "foreign keys from tables that are moved to tables that are not: the rows referred to would be missing",
+            "move both, or drop the foreign key");
         yield return Some("ForeignKeysIn", CheckStatus.Warning,
-            [.. catalog.ForeignKeys.Where(f => !moved.Contains(f.Table) && moved.Contains(f.Referenced)).Select(f => $"{f.Table} to {f.Referenced}")],
+            [
+                .. catalog.ForeignKeys.Where(f => !moved.Contains(f.Table) && moved.Contains(f.Referenced))
+                    .Select(f => $"{f.Table} to {f.Referenced}")
+            ],
             "foreign keys from tables that are left out: TRUNCATE of the target's tables and rows kept there may break",
                 "move both, or see that the target has none of those rows");
         var cyclic = ForeignKeyCycles.Find(catalog.ForeignKeys);
@@ -307,10 +346,13 @@ internal static partial class SwitchoverPreflight
     private static IEnumerable<PreflightCheck> ActivityChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         var source = facts.Source;
-        var hidden = source.HiddenSessions > 0 ? Invariant($"; {source.HiddenSessions} sessions cannot be seen (GRANT pg_read_all_stats)") : "";
+        var hidden = source.HiddenSessions > 0
+            ? Invariant($"; {source.HiddenSessions} sessions cannot be seen (GRANT pg_read_all_stats)")
+            : "";
         yield return source.LongestTransaction is { } longest && longest.Seconds > LongTransaction.TotalSeconds
             ? Warn("LongestTransaction",
-                Invariant($"backend {longest.Name} of {longest.User} in {longest.Database} has been in a transaction for {longest.Seconds:0} s")
+                Invariant(
+                    $"backend {longest.Name} of {longest.User} in {longest.Database} has been in a transaction for {longest.Seconds:0} s")
                     + $"; the run waits for every transaction of the server that is older than it{hidden}",
                 "end it before the run")
             : hidden.Length > 0
@@ -332,9 +374,10 @@ internal static partial class SwitchoverPreflight
         }
     }
 
-    private static PreflightCheck Some(string name, CheckStatus status, IReadOnlyList<string> found, string what, string remedy) => found.Count == 0
-        ? Pass(name, "none")
-        : new(name, status, Invariant($"{found.Count}: {List(found)}: {what}"), remedy);
+    private static PreflightCheck Some(string name, CheckStatus status, IReadOnlyList<string> found, string what, string remedy) =>
+        found.Count == 0
+            ? Pass(name, "none")
+            : new(name, status, Invariant($"{found.Count}: {List(found)}: {what}"), remedy);
 
     private static string List(IReadOnlyList<string> all) =>
         string.Join(", ", all.Take(Listed)) + (all.Count > Listed ? Invariant($" and {all.Count - Listed} more") : "");
@@ -360,7 +403,8 @@ internal static partial class SwitchoverPreflight
 /// <param name="Checks">What was looked at.</param>
 /// <param name="Engine">How rows will be carried: never <see cref="SwitchoverEngine.Auto"/>.</param>
 /// <param name="EngineReasons">Why this engine.</param>
-internal sealed record SwitchoverAssessment(IReadOnlyList<PreflightCheck> Checks, SwitchoverEngine Engine, IReadOnlyList<string> EngineReasons)
+internal sealed record SwitchoverAssessment(
+    IReadOnlyList<PreflightCheck> Checks, SwitchoverEngine Engine, IReadOnlyList<string> EngineReasons)
 {
     /// <summary>True when nothing says no.</summary>
     public bool Ready => !Checks.Any(c => c.Status == CheckStatus.Failed);

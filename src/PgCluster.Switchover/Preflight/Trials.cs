@@ -2,12 +2,15 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>Lets a server try what would otherwise fail after the copy. Each trial is bounded, and its transaction is rolled back.</summary>
+/// <summary>
+/// Lets a server try what would otherwise fail after the copy. Each trial is bounded, and its transaction is rolled back.
+/// </summary>
 internal static class Trials
 {
     private const string Begin = "BEGIN; SET LOCAL statement_timeout = '15s'";
 
-    // Expressions that call a function of the application: the name, whether it is an index, whether it is a check that may read more than its row, and a query of it.
+    // Expressions that call a function of the application: the name, whether it is an index, whether it is a check that may read more than
+    // its row, and a query of it.
     private const string Expressions = $"""
         SELECT x.kind || ' ' || x.name || ' of ' || n.nspname || '.' || c.relname, x.kind = 'index', x.kind = 'check' AND bool_or(p.provolatile <> 'i'),
           format('SELECT count(ROW(%s)::text) FROM (SELECT * FROM ONLY %s LIMIT 100) AS %I',
@@ -23,37 +26,52 @@ internal static class Trials
         """;
 
     /// <summary>Adds what only trying shows of the source's types and expressions.</summary>
-    internal static async Task<DatabaseFacts> OfRowsAsync(NpgsqlConnection source, DatabaseFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
+    internal static async Task<DatabaseFacts> OfRowsAsync(
+        NpgsqlConnection source, DatabaseFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         // GROUP BY asks for the same equality as an apply worker that looks for a whole row, through arrays, domains and composites.
         var uncomparable = new List<string>();
-        foreach (var type in facts.Catalog.Tables.Where(t => t.Key.Count == 0).SelectMany(t => t.CopiedColumns).Select(c => c.Type).Distinct())
+        foreach (var type in facts.Catalog.Tables.Where(t => t.Key.Count == 0).SelectMany(t => t.CopiedColumns).Select(c => c.Type)
+            .Distinct())
         {
-            if (await TryAsync(source, $"SELECT NULL::{type} WHERE false GROUP BY 1", cancellationToken).ConfigureAwait(false) is { SqlState: PostgresErrorCodes.UndefinedFunction })
+            if (await TryAsync(source, $"SELECT NULL::{type} WHERE false GROUP BY 1", cancellationToken)
+                .ConfigureAwait(false) is { SqlState: PostgresErrorCodes.UndefinedFunction })
             {
                 uncomparable.Add(type);
             }
         }
 
         var expressions = await FactsReader.ListAsync(
-            source, Expressions, options, row => (Name: row.GetString(0), IsIndex: row.GetBoolean(1), Mutable: row.GetBoolean(2), Query: row.GetString(3)),
+            source, Expressions, options,
+            row => (Name: row.GetString(0), IsIndex: row.GetBoolean(1), Mutable: row.GetBoolean(2), Query: row.GetString(3)),
             cancellationToken).ConfigureAwait(false);
         var bound = new List<PathBoundExpression>();
         foreach (var (name, isIndex, _, query) in expressions)
         {
-            var error = await TryAsync(source, $"SET TRANSACTION READ ONLY; SET LOCAL search_path = ''; {query}", cancellationToken).ConfigureAwait(false);
-            if (error?.SqlState is PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.UndefinedObject)
+            var error = await TryAsync(source, $"SET TRANSACTION READ ONLY; SET LOCAL search_path = ''; {query}", cancellationToken)
+                .ConfigureAwait(false);
+            if (error?.SqlState is PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.UndefinedTable
+                or PostgresErrorCodes.UndefinedObject)
             {
                 bound.Add(new($"{name} ({error.MessageText})", isIndex));
             }
         }
 
-        return facts with { UncomparableTypes = uncomparable, PathBound = bound, MutableChecks = [.. expressions.Where(e => e.Mutable).Select(e => e.Name)] };
+        return facts with
+        {
+            UncomparableTypes = uncomparable,
+            PathBound = bound,
+            MutableChecks = [.. expressions.Where(e => e.Mutable).Select(e => e.Name)]
+        };
     }
 
-    /// <summary>Adds whether the subscriber's server gets into the publisher: network, pg_hba.conf and password. Not tried where other checks say no.</summary>
+    /// <summary>
+    /// Adds whether the subscriber's server gets into the publisher: network, pg_hba.conf and password. Not tried where other checks say
+    /// no.
+    /// </summary>
     internal static async Task<DatabaseFacts> OfSubscriptionAsync(
-        NpgsqlConnection connection, DatabaseFacts subscriber, DatabaseFacts publisher, string uri, string? uriForOther, CancellationToken cancellationToken)
+        NpgsqlConnection connection, DatabaseFacts subscriber, DatabaseFacts publisher, string uri, string? uriForOther,
+        CancellationToken cancellationToken)
     {
         if (!subscriber.MaySubscribe || subscriber.ReadOnly || publisher is not { CanDecode: true, UriForOtherProblem: "" })
         {
@@ -64,7 +82,9 @@ internal static class Trials
         var error = await TryAsync(connection, create, cancellationToken).ConfigureAwait(false);
         return subscriber with
         {
-            SubscriptionProblem = error?.SqlState == PostgresErrorCodes.QueryCanceled ? "it gets no answer" : error?.MessageText.Split('\n')[0] ?? "",
+            SubscriptionProblem = error?.SqlState == PostgresErrorCodes.QueryCanceled
+                ? "it gets no answer"
+                : error?.MessageText.Split('\n')[0] ?? "",
         };
     }
 

@@ -7,9 +7,9 @@ namespace PgCluster.Switchover;
 /// Its two sessions stay open, so that a sync while clients wait begins at once.
 /// </summary>
 /// <remarks>
-/// Rows of changed keys are deleted and those that exist in the snapshot inserted. What is left after the deletes equals a part of the source's state, so
-/// no unique constraint can be in the way, in whatever order rows had changed. A sync that was applied but whose log was not purged is applied again with the
-/// rows of the later snapshot, which comes to the same.
+/// Rows of changed keys are deleted and those that exist in the snapshot inserted. What is left after the deletes equals a part of the
+/// source's state, so no unique constraint can be in the way, in whatever order rows had changed. A sync that was applied but whose log was
+/// not purged is applied again with the rows of the later snapshot, which comes to the same.
 /// </remarks>
 internal sealed class ChangeSync : IAsyncDisposable
 {
@@ -58,8 +58,8 @@ internal sealed class ChangeSync : IAsyncDisposable
 
     /// <summary>Applies what the log holds now.</summary>
     /// <param name="fenced">
-    /// A session inside of a transaction that keeps writers away: nothing changes from one statement to the next, and the log is emptied when it commits. Null
-    /// while the application writes.
+    /// A session inside of a transaction that keeps writers away: nothing changes from one statement to the next, and the log is emptied
+    /// when it commits. Null while the application writes.
     /// </param>
     /// <returns>Rows of the log that were applied.</returns>
     internal async Task<long> SyncAsync(NpgsqlConnection? fenced, CancellationToken cancellationToken)
@@ -70,7 +70,8 @@ internal sealed class ChangeSync : IAsyncDisposable
             : SwitchoverSession.PinAsync(source, cancellationToken)).ConfigureAwait(false);
         var changed = (await Sql.QueryAsync(
             source, Changed,
-            row => (Oid: row.GetFieldValue<uint>(0), Truncate: row.GetInt64(1), Truncated: row.GetBoolean(2), Keys: row.GetInt64(3), Changes: row.GetInt64(4)),
+            row => (Oid: row.GetFieldValue<uint>(0), Truncate: row.GetInt64(1), Truncated: row.GetBoolean(2), Keys: row.GetInt64(3),
+                Changes: row.GetInt64(4)),
             cancellationToken).ConfigureAwait(false));
         if (changed.Count == 0)
         {
@@ -80,14 +81,17 @@ internal sealed class ChangeSync : IAsyncDisposable
 
         await SwitchoverSession.BeginApplyAsync(_target, durable: true, cancellationToken).ConfigureAwait(false);
         string[] scans = WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [];
-        await Sql.ExecuteAsync(_target, [$"CREATE TEMP TABLE {Keys} (key text[]) ON COMMIT DROP", .. scans], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(_target, [$"CREATE TEMP TABLE {Keys} (key text[]) ON COMMIT DROP", .. scans], cancellationToken)
+            .ConfigureAwait(false);
 
         // A table that was dropped since has no rows to bring.
         var known = changed.Where(c => _tables.ContainsKey(c.Oid)).ToList();
-        await TargetTables.TruncateAsync(_target, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken).ConfigureAwait(false);
+        await TargetTables.TruncateAsync(_target, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken)
+            .ConfigureAwait(false);
         foreach (var change in known.Where(c => c.Keys > 0).OrderBy(c => _tables[c.Oid].FillOrder))
         {
-            await SwitchoverSession.LetGoAsync(source, () => BringAsync(source, _tables[change.Oid], change.Truncate, cancellationToken), cancellationToken)
+            await SwitchoverSession.LetGoAsync(
+                source, () => BringAsync(source, _tables[change.Oid], change.Truncate, cancellationToken), cancellationToken)
                 .ConfigureAwait(false);
         }
 
@@ -97,7 +101,8 @@ internal sealed class ChangeSync : IAsyncDisposable
         // Deletes exactly what the snapshot shows: ids of transactions that commit later may be lower than those applied.
         var purge = $"DELETE FROM {ChangeTracking.Log}";
         await Sql.ExecuteAsync(
-            source, fenced is null ? ["SET LOCAL synchronous_commit = off", purge, "COMMIT"] : [purge], cancellationToken).ConfigureAwait(false);
+            source, fenced is null ? ["SET LOCAL synchronous_commit = off", purge, "COMMIT"] : [purge], cancellationToken)
+            .ConfigureAwait(false);
         if (fenced is null && changes >= VacuumFrom)
         {
             await VacuumAsync(cancellationToken).ConfigureAwait(false);
@@ -114,16 +119,20 @@ internal sealed class ChangeSync : IAsyncDisposable
 
     /// <summary>Holds when row t has the key that k.key spells as texts.</summary>
     private static string SameKey(SwitchoverTable table) => string.Join(" AND ", table.Key.Select((key, i) => Invariant(
-        $"t.{TableName.Quote(key)} OPERATOR({TableName.Quote(table.KeyOperatorSchemas[i])}.=) (k.key[{i + 1}])::{table.Columns.Single(c => c.Name == key).Type}")));
+        $"t.{TableName.Quote(key)} OPERATOR({TableName.Quote(table.KeyOperatorSchemas[i])}.=) ")
+            + Invariant($"(k.key[{i + 1}])::{table.Columns.Single(c => c.Name == key).Type}")));
 
     private async Task BringAsync(NpgsqlConnection source, SwitchoverTable table, long truncate, CancellationToken cancellationToken)
     {
         var (name, columns) = (table.Name.Sql, string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name))));
         var log = Invariant($"FROM {ChangeTracking.Log} AS k WHERE k.tbl = {table.Oid} AND k.key IS NOT NULL AND k.id > {truncate}");
         await PipeAsync(source, $"SELECT DISTINCT k.key {log}", Keys, binary: true, cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(_target, [$"DELETE FROM ONLY {name} AS t USING {Keys} AS k WHERE {SameKey(table)}", $"TRUNCATE {Keys}"], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(
+            _target, [$"DELETE FROM ONLY {name} AS t USING {Keys} AS k WHERE {SameKey(table)}", $"TRUNCATE {Keys}"], cancellationToken)
+            .ConfigureAwait(false);
         await PipeAsync(
-            source, $"SELECT {columns} FROM ONLY {name} AS t WHERE EXISTS (SELECT {log} AND {SameKey(table)})", $"{name} ({columns})", table.Binary,
+            source, $"SELECT {columns} FROM ONLY {name} AS t WHERE EXISTS (SELECT {log} AND {SameKey(table)})", $"{name} ({columns})",
+            table.Binary,
             cancellationToken).ConfigureAwait(false);
     }
 

@@ -4,12 +4,13 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Triggers of one database that write the key of every changed row into a table of it. They fire in every session, replicas' included, except in those that
-/// bring the rows of a switchover.
+/// Triggers of one database that write the key of every changed row into a table of it. They fire in every session, replicas' included,
+/// except in those that bring the rows of a switchover.
 /// </summary>
 /// <remarks>
-/// CREATE TRIGGER waits for every transaction that has written to the table, and every later statement sees the trigger. So once it is there,
-/// what it did not log is committed and in every snapshot taken from then on: there is no need to wait for transactions that are merely old.
+/// CREATE TRIGGER waits for every transaction that has written to the table, and every later statement sees the trigger. So once it is
+/// there, what it did not log is committed and in every snapshot taken from then on: there is no need to wait for transactions that are
+/// merely old.
 /// </remarks>
 internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider time)
 {
@@ -35,7 +36,8 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
         ORDER BY 1, 2
         """;
 
-    // The text of these is the same whatever the session's settings; of all others it is made under fixed ones, which costs a little at each change.
+    // The text of these is the same whatever the session's settings; of all others it is made under fixed ones, which costs a little at
+    // each change.
     private static readonly string[] _plainTypes =
         ["smallint", "integer", "bigint", "uuid", "text", "character varying", "character", "numeric", "boolean", "oid", "name"];
 
@@ -46,7 +48,8 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
     /// <param name="cancellationToken">Ends the wait for locks.</param>
     /// <returns>How many tables were not tracked until now.</returns>
     internal async Task<int> InstallAsync(
-        Guid run, IReadOnlyList<SwitchoverTable> tables, Func<IReadOnlyList<SwitchoverTable>, Task> before, CancellationToken cancellationToken)
+        Guid run, IReadOnlyList<SwitchoverTable> tables, Func<IReadOnlyList<SwitchoverTable>, Task> before,
+        CancellationToken cancellationToken)
     {
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
@@ -100,14 +103,16 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
 
     /// <summary>Fails when a table is not tracked any more.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: with the tables.</exception>
-    internal static async Task VerifyAsync(NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
+    internal static async Task VerifyAsync(
+        NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
         var missing = await MissingAsync(connection, tables, cancellationToken).ConfigureAwait(false);
         if (missing.Count > 0)
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"Changes of {string.Join(", ", missing.Select(t => t.Name))} on {SwitchoverSession.Where(connection)} may not have been kept: "
+                $"Changes of {string.Join(", ", missing.Select(t => t.Name))} on {SwitchoverSession.Where(connection)} may not "
+                + $"have been kept: "
                 + $"the triggers {RowTrigger} were dropped or disabled. The copy has to start over.");
         }
     }
@@ -125,7 +130,8 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
     }
 
     /// <summary>
-    /// Drops our schema when nothing is left in it. DROP … RESTRICT is no way to find out: it locks whatever is in the schema, which writers use.
+    /// Drops our schema when nothing is left in it. DROP … RESTRICT is no way to find out: it locks whatever is in the schema, which
+    /// writers use.
     /// </summary>
     internal static async Task DropSchemaAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
@@ -147,7 +153,8 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
     {
         try
         {
-            return (await Sql.QueryAsync(connection, $"SELECT run_id FROM {Run}", row => row.GetGuid(0), cancellationToken).ConfigureAwait(false))
+            return (await Sql.QueryAsync(connection, $"SELECT run_id FROM {Run}", row => row.GetGuid(0), cancellationToken)
+                .ConfigureAwait(false))
                 .Select(r => (Guid?)r).FirstOrDefault();
         }
         catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.InvalidSchemaName)
@@ -159,7 +166,8 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
     private static async Task<List<SwitchoverTable>> MissingAsync(
         NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
-        var present = (await Sql.QueryAsync(connection, Present, row => row.GetFieldValue<uint>(0), cancellationToken).ConfigureAwait(false))
+        var present = (await Sql.QueryAsync(connection, Present, row => row.GetFieldValue<uint>(0), cancellationToken)
+            .ConfigureAwait(false))
             .ToHashSet();
         return [.. tables.Where(t => !present.Contains(t.Oid))];
     }
@@ -176,13 +184,15 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
         var function = $"{CatalogReader.OwnSchema}.log_{oid}";
         var columns = table.Columns.Where(c => table.Key.Contains(c.Name)).ToDictionary(c => c.Name);
         string Key(string row) => $"ARRAY[{string.Join(", ", table.Key.Select(k => $"{row}.{TableName.Quote(k)}::text"))}]";
-        var plain = columns.Values.All(c => Array.Exists(_plainTypes, t => c.Type == t || c.Type.StartsWith(t + "(", StringComparison.Ordinal)));
+        var plain = columns.Values.All(
+            c => Array.Exists(_plainTypes, t => c.Type == t || c.Type.StartsWith(t + "(", StringComparison.Ordinal)));
         var settings = plain
             ? ""
             : " SET datestyle = 'ISO, YMD' SET intervalstyle = 'iso_8601' SET timezone = 'UTC'"
                 + " SET extra_float_digits = 3 SET bytea_output = 'hex' SET lc_monetary = 'C'";
 
-        // It runs as our role, for writers who may not touch our table; its search_path leaves them nothing to put in the place of what it calls.
+        // It runs as our role, for writers who may not touch our table; its search_path leaves them nothing to put in the place of what it
+        // calls.
         var body = $"""
             BEGIN
               IF TG_OP = 'TRUNCATE' THEN
@@ -201,10 +211,13 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
         var condition = $"WHEN (pg_catalog.current_setting('{SwitchoverSession.ApplyingSetting}', true) IS DISTINCT FROM 'on')";
         return
         [
-            $"CREATE OR REPLACE FUNCTION {function}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp{settings} "
+            $"CREATE OR REPLACE FUNCTION {function}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, "
+                + $"pg_temp{settings} "
                 + $"AS {TableName.Literal(body)}",
-            $"CREATE TRIGGER {RowTrigger} AFTER INSERT OR UPDATE OR DELETE ON {table.Name.Sql} FOR EACH ROW {condition} EXECUTE FUNCTION {function}()",
-            $"CREATE TRIGGER {TruncateTrigger} AFTER TRUNCATE ON {table.Name.Sql} FOR EACH STATEMENT {condition} EXECUTE FUNCTION {function}()",
+            $"CREATE TRIGGER {RowTrigger} AFTER INSERT OR UPDATE OR DELETE ON {table.Name.Sql} FOR EACH ROW {condition} EXECUTE "
+                + $"FUNCTION {function}()",
+            $"CREATE TRIGGER {TruncateTrigger} AFTER TRUNCATE ON {table.Name.Sql} FOR EACH STATEMENT {condition} EXECUTE "
+                + $"FUNCTION {function}()",
             $"ALTER TABLE {table.Name.Sql} ENABLE ALWAYS TRIGGER {RowTrigger}, ENABLE ALWAYS TRIGGER {TruncateTrigger}",
         ];
     }

@@ -3,17 +3,20 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Carries rows with triggers that log the keys of changed rows, and syncs that bring those rows over. Needs no logical replication: its role owns the source's
-/// tables and may create a schema there, and may set session_replication_role on the target.
+/// Carries rows with triggers that log the keys of changed rows, and syncs that bring those rows over. Needs no logical replication: its
+/// role owns the source's tables and may create a schema there, and may set session_replication_role on the target.
 /// </summary>
 /// <param name="databases">Source and target; for a way back they have changed places. They stay the caller's.</param>
 /// <param name="options">What is moved.</param>
 /// <param name="run">The run: after an interruption the same one goes on with what it has.</param>
-/// <param name="following">True for a way back: the source has kept its changes since the flip, and the target has every row as it was then.</param>
+/// <param name="following">
+/// True for a way back: the source has kept its changes since the flip, and the target has every row as it was then.
+/// </param>
 /// <param name="fence">Reads the source when writers have been stopped; null when nothing is to be drained.</param>
 /// <param name="time">Where time comes from.</param>
 internal sealed class ChangelogEngine(
-    SwitchoverDatabases databases, SwitchoverOptions options, Guid run, bool following, IFencedSource? fence, TimeProvider time) : IDataEngine
+    SwitchoverDatabases databases, SwitchoverOptions options, Guid run, bool following, IFencedSource? fence, TimeProvider time)
+    : IDataEngine
 {
     // A sync that takes no longer than this is what clients may wait for.
     private static readonly TimeSpan _shortSync = TimeSpan.FromMilliseconds(250);
@@ -36,7 +39,8 @@ internal sealed class ChangelogEngine(
             return Invariant($"{tables.Count} tables are tracked since the flip");
         }
 
-        var installed = await _onSource.InstallAsync(run, tables, missing => ForgetAsync(missing, cancellationToken), cancellationToken).ConfigureAwait(false);
+        var installed = await _onSource.InstallAsync(run, tables, missing => ForgetAsync(missing, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
         _resumed = installed < tables.Count;
         return Invariant($"{tables.Count} tables are tracked, {installed} of them from now on");
     });
@@ -48,7 +52,8 @@ internal sealed class ChangelogEngine(
             return "The rows are there since the flip";
         }
 
-        var catalog = await SwitchoverSession.GuardAsync("Reading the catalog", () => CatalogAsync(cancellationToken)).ConfigureAwait(false);
+        var catalog = await SwitchoverSession.GuardAsync("Reading the catalog", () => CatalogAsync(cancellationToken))
+            .ConfigureAwait(false);
         var copied = await new TableCopier(databases, time).CopyAsync(
             catalog,
             new TableCopyRequest { Run = run, Jobs = options.Jobs, KeepCopied = true, Truncate = options.TruncateTarget },
@@ -91,7 +96,8 @@ internal sealed class ChangelogEngine(
 
         if (options.WayBack)
         {
-            // Now, because it takes locks and catalog writes that clients would wait for later. It logs nothing before the flip: only our sessions write there.
+            // Now, because it takes locks and catalog writes that clients would wait for later. It logs nothing before the flip: only our
+            // sessions write there.
             await TrackTargetAsync(cancellationToken).ConfigureAwait(false);
             changes += await TableLocks.RepeatAsync(() => SyncAsync(fenced: null, cancellationToken)).ConfigureAwait(false);
         }
@@ -117,7 +123,8 @@ internal sealed class ChangelogEngine(
         await VerifyAsync(cancellationToken).ConfigureAwait(false);
         long changes = 0;
         var fence = _fence ?? throw new InvalidOperationException("nobody keeps writers away");
-        await fence.UseAsync(async source => changes = await SyncAsync(source, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
+        await fence.UseAsync(async source => changes = await SyncAsync(source, cancellationToken).ConfigureAwait(false))
+            .ConfigureAwait(false);
         return Invariant($"the last {changes} changes applied");
     });
 
@@ -139,18 +146,19 @@ internal sealed class ChangelogEngine(
 
     public Task<string> TurnBackAsync(CancellationToken cancellationToken) => Task.FromResult("changes are tracked as before");
 
-    public async Task<string> FlowBackAsync(CancellationToken cancellationToken) => await SwitchoverSession.GuardAsync("Removing the flow", async () =>
-    {
-        await CloseAsync().ConfigureAwait(false);
-        await _onSource.RemoveAsync(cancellationToken).ConfigureAwait(false);
-        if (!options.WayBack)
+    public async Task<string> FlowBackAsync(CancellationToken cancellationToken) =>
+        await SwitchoverSession.GuardAsync("Removing the flow", async () =>
         {
-            await _onTarget.RemoveAsync(cancellationToken).ConfigureAwait(false);
-        }
+            await CloseAsync().ConfigureAwait(false);
+            await _onSource.RemoveAsync(cancellationToken).ConfigureAwait(false);
+            if (!options.WayBack)
+            {
+                await _onTarget.RemoveAsync(cancellationToken).ConfigureAwait(false);
+            }
 
-        await DropCopiedAsync(cancellationToken).ConfigureAwait(false);
-        return options.WayBack ? "changes of the target are kept for a way back" : "nothing is left behind";
-    }).ConfigureAwait(false);
+            await DropCopiedAsync(cancellationToken).ConfigureAwait(false);
+            return options.WayBack ? "changes of the target are kept for a way back" : "nothing is left behind";
+        }).ConfigureAwait(false);
 
     public async Task<string> AbandonAsync(CancellationToken cancellationToken)
     {
@@ -243,7 +251,8 @@ internal sealed class ChangelogEngine(
     {
         try
         {
-            return await (await OpenAsync(cancellationToken).ConfigureAwait(false)).SyncAsync(fenced, cancellationToken).ConfigureAwait(false);
+            return await (await OpenAsync(cancellationToken).ConfigureAwait(false)).SyncAsync(fenced, cancellationToken)
+                .ConfigureAwait(false);
         }
         catch
         {

@@ -9,7 +9,9 @@ namespace PgCluster.Switchover;
 /// <param name="Weight">Its share of the table's bytes.</param>
 internal sealed record CopyPart(SwitchoverTable Table, int Index, int Count, long FirstPage, long? EndPage, long Weight)
 {
-    /// <summary>64 MiB of 8 KiB pages: small enough to share a table among workers, large enough that a transaction for each costs nothing.</summary>
+    /// <summary>
+    /// 64 MiB of 8 KiB pages: small enough to share a table among workers, large enough that a transaction for each costs nothing.
+    /// </summary>
     internal const long PagesPerPart = 8192;
 
     // A very large table is not worth more transactions than this.

@@ -8,7 +8,9 @@ internal static class CopyPipe
 {
     private const int BufferBytes = 1 << 17;
 
-    /// <summary>Runs two COPY statements against each other. Text stays in the server's encoding: a conversion may change its bytes.</summary>
+    /// <summary>
+    /// Runs two COPY statements against each other. Text stays in the server's encoding: a conversion may change its bytes.
+    /// </summary>
     /// <param name="source">Has the transaction to read in.</param>
     /// <param name="from">A table with its columns, or a query in parentheses.</param>
     /// <param name="target">Has the transaction to write in.</param>

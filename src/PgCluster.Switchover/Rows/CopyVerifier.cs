@@ -4,8 +4,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Compares two databases, each at one moment: row counts, and a sum over hashes of rows that does not ask for their order. Rows are hashed as text, with
-/// everything pinned that text depends on, so that PostgreSQL 12 to 18 agree.
+/// Compares two databases, each at one moment: row counts, and a sum over hashes of rows that does not ask for their order. Rows are hashed
+/// as text, with everything pinned that text depends on, so that PostgreSQL 12 to 18 agree.
 /// </summary>
 internal static class CopyVerifier
 {
@@ -29,7 +29,8 @@ internal static class CopyVerifier
     /// <param name="time">Measures.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: one side could not be read to the end.</exception>
     public static async Task<CopyVerification> CompareAsync(
-        IReadOnlyList<NpgsqlConnection> source, IReadOnlyList<NpgsqlConnection> target, IReadOnlyList<SwitchoverTable> tables, SwitchoverVerify mode,
+        IReadOnlyList<NpgsqlConnection> source, IReadOnlyList<NpgsqlConnection> target, IReadOnlyList<SwitchoverTable> tables,
+        SwitchoverVerify mode,
         TimeProvider time, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
@@ -52,7 +53,8 @@ internal static class CopyVerifier
         }
 
         return new CopyVerification(
-            mode, found.Count, found.Sum(f => f.Source.Rows), found.Sum(f => f.Source.Compared), time.GetElapsedTime(began).TotalSeconds, differences);
+            mode, found.Count, found.Sum(f => f.Source.Rows), found.Sum(f => f.Source.Compared), time.GetElapsedTime(began).TotalSeconds,
+            differences);
 
         void Add<T>(TableName table, string what, T ours, T theirs)
             where T : IEquatable<T>
@@ -67,11 +69,13 @@ internal static class CopyVerifier
         {
             try
             {
-                await Task.WhenAll(Sql.ExecuteAsync(one, Pins, stop.Token), Sql.ExecuteAsync(other, Pins, stop.Token)).ConfigureAwait(false);
+                await Task.WhenAll(Sql.ExecuteAsync(one, Pins, stop.Token), Sql.ExecuteAsync(other, Pins, stop.Token))
+                    .ConfigureAwait(false);
                 while (open.TryDequeue(out var table))
                 {
                     var sql = Statement(table, mode);
-                    var both = await Task.WhenAll(DigestAsync(one, sql, stop.Token), DigestAsync(other, sql, stop.Token)).ConfigureAwait(false);
+                    var both = await Task.WhenAll(DigestAsync(one, sql, stop.Token), DigestAsync(other, sql, stop.Token))
+                        .ConfigureAwait(false);
                     found.Add((table, both[0], both[1]));
                 }
 
@@ -86,12 +90,17 @@ internal static class CopyVerifier
         }
     }
 
-    /// <summary>Counts and sums a table. Without a key there is nothing to choose a sample by that both sides share, so all rows count.</summary>
+    /// <summary>
+    /// Counts and sums a table. Without a key there is nothing to choose a sample by that both sides share, so all rows count.
+    /// </summary>
     internal static string Statement(SwitchoverTable table, SwitchoverVerify mode)
     {
         var row = Hash(table.CopiedColumns.Select(c => c.Name));
-        var chosen = mode == SwitchoverVerify.Sample && table is { Key.Count: > 0, Bytes: > SmallTableBytes } ? $"{Hash(table.Key)} % {SampledOneIn} = 0" : "true";
-        return $"SELECT count(*), count(*) FILTER (WHERE {chosen}), coalesce(sum({row}) FILTER (WHERE {chosen}), 0)::text FROM ONLY {table.Name.Sql} AS r";
+        var chosen = mode == SwitchoverVerify.Sample && table is { Key.Count: > 0, Bytes: > SmallTableBytes }
+            ? $"{Hash(table.Key)} % {SampledOneIn} = 0"
+            : "true";
+        return $"SELECT count(*), count(*) FILTER (WHERE {chosen}), coalesce(sum({row}) FILTER (WHERE {chosen}), "
+            + $"0)::text FROM ONLY {table.Name.Sql} AS r";
     }
 
     private static string Hash(IEnumerable<string> columns) =>
@@ -103,7 +112,8 @@ internal static class CopyVerifier
         await SwitchoverSession.LetGoAsync(
             connection,
             async () => found = await Sql.QueryAsync(
-                connection, sql, row => new Digest(row.GetInt64(0), row.GetInt64(1), row.GetString(2)), cancellationToken).ConfigureAwait(false),
+                connection, sql, row => new Digest(row.GetInt64(0), row.GetInt64(1), row.GetString(2)), cancellationToken)
+                .ConfigureAwait(false),
             cancellationToken).ConfigureAwait(false);
         return found[0];
     }

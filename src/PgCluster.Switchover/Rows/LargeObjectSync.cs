@@ -39,7 +39,8 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
     {
         if (await Sql.HasTableAsync(target, Carried, cancellationToken).ConfigureAwait(false))
         {
-            await ForEachPageAsync(target, $"{Carried} m WHERE true", page => UnlinkAsync(target, page, cancellationToken), cancellationToken)
+            await ForEachPageAsync(
+                target, $"{Carried} m WHERE true", page => UnlinkAsync(target, page, cancellationToken), cancellationToken)
                 .ConfigureAwait(false);
         }
     }
@@ -50,16 +51,19 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
     {
         await SwitchoverSession.BeginReadAsync(source, snapshot: null, readOnly: true, cancellationToken).ConfigureAwait(false);
         var (any, horizon) = (await Sql.QueryAsync(
-            source, Overview, row => (row.GetBoolean(0), row.IsDBNull(1) ? null : row.GetString(1)), cancellationToken).ConfigureAwait(false))[0];
+            source, Overview, row => (row.GetBoolean(0), row.IsDBNull(1) ? null : row.GetString(1)), cancellationToken)
+            .ConfigureAwait(false))[0];
         if (options.Schemas.Count > 0)
         {
             return !any ? "none" : IsAccepted || rollback ? "large objects are not carried" : throw new PgClusterException(
-                Reason.PreflightFailed, "the source has large objects now, which a move of chosen schemas does not carry -- see the check LargeObjects");
+                Reason.PreflightFailed,
+                "the source has large objects now, which a move of chosen schemas does not carry -- see the check LargeObjects");
         }
 
         var said = _isIdle && !any
             ? "none"
-            : await Sql.OnAsync(databases.Target, target => RoundAsync(source, target, any, cancellationToken), cancellationToken).ConfigureAwait(false);
+            : await Sql.OnAsync(databases.Target, target => RoundAsync(source, target, any, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
         _horizon = horizon;
         return said;
     }, cancellationToken);
@@ -77,10 +81,12 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
         return late;
     }
 
-    private static async Task ForEachPageAsync(NpgsqlConnection connection, string from, Func<uint[], Task> use, CancellationToken cancellationToken)
+    private static async Task ForEachPageAsync(
+        NpgsqlConnection connection, string from, Func<uint[], Task> use, CancellationToken cancellationToken)
     {
         for (uint after = 0;
-            await OidsAsync(connection, Invariant($"SELECT m.oid FROM {from} AND m.oid > '{after}' ORDER BY 1 LIMIT {AtOnce}"), cancellationToken)
+            await OidsAsync(
+                connection, Invariant($"SELECT m.oid FROM {from} AND m.oid > '{after}' ORDER BY 1 LIMIT {AtOnce}"), cancellationToken)
                 .ConfigureAwait(false) is [.., var last] page;
             after = last)
         {
@@ -92,19 +98,23 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
         NpgsqlConnection connection, string sql, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
         Sql.QueryAsync(connection, sql, row => row.GetFieldValue<uint>(0), cancellationToken, parameters);
 
-    private static Task<List<uint>> AmongAsync(NpgsqlConnection connection, string table, uint[] oids, CancellationToken cancellationToken) =>
+    private static Task<List<uint>> AmongAsync(
+        NpgsqlConnection connection, string table, uint[] oids, CancellationToken cancellationToken) =>
         OidsAsync(connection, $"SELECT oid FROM {table} WHERE oid = ANY (@oids::oid[])", cancellationToken, LargeObjects.Parameter(oids));
 
-    private static Task<int> RememberAsync(NpgsqlConnection target, IEnumerable<uint> oids, CancellationToken cancellationToken) => Sql.ExecuteAsync(
-        target, $"INSERT INTO {Carried} SELECT unnest(@oids::oid[]) ON CONFLICT DO NOTHING", cancellationToken, LargeObjects.Parameter(oids));
+    private static Task<int> RememberAsync(NpgsqlConnection target, IEnumerable<uint> oids, CancellationToken cancellationToken) =>
+        Sql.ExecuteAsync(
+            target, $"INSERT INTO {Carried} SELECT unnest(@oids::oid[]) ON CONFLICT DO NOTHING", cancellationToken,
+            LargeObjects.Parameter(oids));
 
-    private static Task<int> UnlinkAsync(NpgsqlConnection target, IEnumerable<uint> oids, CancellationToken cancellationToken) => Sql.ExecuteAsync(
-        target,
+    private static Task<int> UnlinkAsync(NpgsqlConnection target, IEnumerable<uint> oids, CancellationToken cancellationToken) =>
+        Sql.ExecuteAsync(
+            target,
         $"""
         SELECT lo_unlink(oid) FROM pg_largeobject_metadata WHERE oid = ANY (@oids::oid[]);
         DELETE FROM {Carried} WHERE oid = ANY (@oids::oid[])
         """,
-        cancellationToken, LargeObjects.Parameter(oids));
+            cancellationToken, LargeObjects.Parameter(oids));
 
     private async Task<List<uint>?> ChangedAsync(NpgsqlConnection source, CancellationToken cancellationToken) =>
         _horizon is null ? null : await OidsAsync(source, Changed, cancellationToken, ("since", _horizon)).ConfigureAwait(false);
@@ -143,12 +153,15 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
 
         async Task RemoveGoneAsync(uint[] page)
         {
-            var gone = page.Except(await AmongAsync(source, "pg_largeobject_metadata", page, cancellationToken).ConfigureAwait(false)).ToList();
+            var gone = page.Except(await AmongAsync(source, "pg_largeobject_metadata", page, cancellationToken).ConfigureAwait(false))
+                .ToList();
             removed += gone.Count == 0 ? 0 : await UnlinkAsync(target, gone, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Creates the target's list when there is something to put in it. In a rollback, what the move had carried counts as carried.</summary>
+    /// <summary>
+    /// Creates the target's list when there is something to put in it. In a rollback, what the move had carried counts as carried.
+    /// </summary>
     private async Task<bool> RemembersAsync(NpgsqlConnection source, NpgsqlConnection target, bool any, CancellationToken cancellationToken)
     {
         if (_remembers)
@@ -162,10 +175,12 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
             return false;
         }
 
-        await Sql.ExecuteAsync(target, $"CREATE TABLE IF NOT EXISTS {Carried} (oid oid PRIMARY KEY)", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, $"CREATE TABLE IF NOT EXISTS {Carried} (oid oid PRIMARY KEY)", cancellationToken)
+            .ConfigureAwait(false);
         if (inherits)
         {
-            await ForEachPageAsync(source, $"{Carried} m WHERE true", page => RememberAsync(target, page, cancellationToken), cancellationToken)
+            await ForEachPageAsync(
+                source, $"{Carried} m WHERE true", page => RememberAsync(target, page, cancellationToken), cancellationToken)
                 .ConfigureAwait(false);
         }
 
@@ -183,7 +198,8 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                Invariant($"{databases.TargetUri} has a large object {taken.Oid} of its own with other content -- remove it there and start again"));
+                Invariant($"{databases.TargetUri} has a large object {taken.Oid} of its own with other content -- remove it there ")
+                    + Invariant($"and start again"));
         }
 
         var differing = ours.FindAll(o => o != theirs.GetValueOrDefault(o.Oid));

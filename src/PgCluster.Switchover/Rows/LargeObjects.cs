@@ -37,16 +37,19 @@ internal static class LargeObjects
 
     /// <summary>Those of <paramref name="oids"/> that exist. The content is read only of those in <paramref name="digested"/>.</summary>
     internal static Task<List<LargeObject>> ReadAsync(
-        NpgsqlConnection connection, IEnumerable<uint> oids, IEnumerable<uint> digested, bool withOwners, CancellationToken cancellationToken) =>
+        NpgsqlConnection connection, IEnumerable<uint> oids, IEnumerable<uint> digested, bool withOwners,
+        CancellationToken cancellationToken) =>
         Sql.QueryAsync(
-            connection, Describe, row => new LargeObject(row.GetFieldValue<uint>(0), row.IsDBNull(1) ? null : row.GetString(1), row.GetString(2)),
+            connection, Describe,
+            row => new LargeObject(row.GetFieldValue<uint>(0), row.IsDBNull(1) ? null : row.GetString(1), row.GetString(2)),
             cancellationToken, Parameter(oids), ("digested", Parameter(digested).Value), ("owners", withOwners));
 
     /// <summary>The parameter <c>@oids</c>.</summary>
     internal static (string Name, object? Value) Parameter(IEnumerable<uint> oids) => ("oids", oids.Select(oid => (long)oid).ToArray());
 
     /// <summary>Creates the object on the target, with the same oid.</summary>
-    internal static async Task CopyAsync(NpgsqlConnection source, NpgsqlConnection target, LargeObject item, CancellationToken cancellationToken)
+    internal static async Task CopyAsync(
+        NpgsqlConnection source, NpgsqlConnection target, LargeObject item, CancellationToken cancellationToken)
     {
         for (var (at, length) = (0L, PartBytes); length == PartBytes; at += PartBytes)
         {
@@ -54,7 +57,8 @@ internal static class LargeObjects
                 .ConfigureAwait(false);
             length = data.Length;
             var write = at == 0 ? Invariant($"lo_from_bytea({item.Oid}, @data)") : Invariant($"lo_put({item.Oid}, {at}, @data)");
-            await Sql.ExecuteAsync(target, $"SELECT {write}; {(length < PartBytes ? item.Attributes : "")}", cancellationToken, ("data", data))
+            await Sql.ExecuteAsync(
+                target, $"SELECT {write}; {(length < PartBytes ? item.Attributes : "")}", cancellationToken, ("data", data))
                 .ConfigureAwait(false);
         }
     }

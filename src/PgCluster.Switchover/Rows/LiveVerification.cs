@@ -3,9 +3,9 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Compares source and target while the application runs on. Writers wait for one moment only: until the target has what the source has and both sides have
-/// taken a snapshot. TRUNCATE empties a table for older snapshots too, so a table that differs and was rewritten since is looked at again, and one that is
-/// truncated faster than it can be read at last while its writers wait.
+/// Compares source and target while the application runs on. Writers wait for one moment only: until the target has what the source has and
+/// both sides have taken a snapshot. TRUNCATE empties a table for older snapshots too, so a table that differs and was rewritten since is
+/// looked at again, and one that is truncated faster than it can be read at last while its writers wait.
 /// </summary>
 internal sealed class LiveVerification(
     SwitchoverSite site, SwitchoverDatabases databases, SwitchoverOptions options, TimeSpan longestStop, TimeProvider time)
@@ -28,10 +28,15 @@ internal sealed class LiveVerification(
         for (var look = 2; again.Count > 0; look++)
         {
             var doubtful = tables.Where(t => again.Contains(t.Name)).ToList();
-            text = Invariant($"{found.Tables} tables with {found.Rows} rows compared: no difference; truncated meanwhile and seen in look {look}: {string.Join(", ", again)}");
+            text = Invariant($"{found.Tables} tables with {found.Rows} rows compared: no difference; truncated meanwhile and seen in look ")
+                + Invariant($"{look}: {string.Join(", ", again)}");
             again = look < Looks
-                ? await AgainAfterDeadlockAsync(() => LookAsync(doubtful, drain, cancellationToken)).ConfigureAwait(false) is var (next, meanwhile) ? Doubtful(next, meanwhile) : []
-                : Doubtful(await AgainAfterDeadlockAsync(() => LookStillAsync(doubtful, drain, cancellationToken)).ConfigureAwait(false), []);
+                ? await AgainAfterDeadlockAsync(() => LookAsync(doubtful, drain, cancellationToken))
+                    .ConfigureAwait(false) is var (next, meanwhile)
+                    ? Doubtful(next, meanwhile)
+                    : []
+                : Doubtful(
+                    await AgainAfterDeadlockAsync(() => LookStillAsync(doubtful, drain, cancellationToken)).ConfigureAwait(false), []);
         }
 
         return Invariant($"{text}; writers waited {_held.TotalMilliseconds:0} ms");
@@ -46,7 +51,8 @@ internal sealed class LiveVerification(
             {
                 return await look().ConfigureAwait(false);
             }
-            catch (PgClusterException e) when (attempt < Looks && e.InnerException is PostgresException { SqlState: PostgresErrorCodes.DeadlockDetected })
+            catch (PgClusterException e)
+                when (attempt < Looks && e.InnerException is PostgresException { SqlState: PostgresErrorCodes.DeadlockDetected })
             {
             }
         }
@@ -72,7 +78,8 @@ internal sealed class LiveVerification(
             {
                 source = await SnapshotGroup.OpenAsync(databases.Source, options.Jobs, token).ConfigureAwait(false);
                 target = await SnapshotGroup.OpenAsync(databases.Target, options.Jobs, token).ConfigureAwait(false);
-                return (await FilesAsync(databases.Source, tables, token).ConfigureAwait(false), await FilesAsync(databases.Target, tables, token).ConfigureAwait(false));
+                return (await FilesAsync(databases.Source, tables, token).ConfigureAwait(false),
+                    await FilesAsync(databases.Target, tables, token).ConfigureAwait(false));
             }, cancellationToken).ConfigureAwait(false);
 
             var found = await CopyVerifier.CompareAsync(
@@ -90,7 +97,9 @@ internal sealed class LiveVerification(
         }
     }
 
-    /// <summary>Compares while writers wait, in the session that keeps them waiting: any other would queue behind a TRUNCATE that waits.</summary>
+    /// <summary>
+    /// Compares while writers wait, in the session that keeps them waiting: any other would queue behind a TRUNCATE that waits.
+    /// </summary>
     private Task<CopyVerification> LookStillAsync(
         IReadOnlyList<SwitchoverTable> tables, Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
         WhileWritersWaitAsync(drain, async token =>
@@ -120,7 +129,8 @@ internal sealed class LiveVerification(
         catch (OperationCanceledException e) when (limit.IsOver)
         {
             throw new PgClusterException(
-                Reason.StepTimeout, Invariant($"writers were released after {longestStop.TotalSeconds:0.###} s, before both sides were in step"), e);
+                Reason.StepTimeout,
+                Invariant($"writers were released after {longestStop.TotalSeconds:0.###} s, before both sides were in step"), e);
         }
         finally
         {
@@ -129,16 +139,22 @@ internal sealed class LiveVerification(
         }
     }
 
-    /// <summary>The file of each table, which TRUNCATE and whatever else rewrites a table replaces; as it is now, so by a session without an older snapshot.</summary>
+    /// <summary>
+    /// The file of each table, which TRUNCATE and whatever else rewrites a table replaces; as it is now, so by a session without an older
+    /// snapshot.
+    /// </summary>
     private static async Task<HashSet<(TableName Table, uint File)>> FilesAsync(
         NpgsqlDataSource database, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken) =>
         [.. await Sql.QueryAsync(
-            database, "SELECT ordinality, coalesce(pg_relation_filenode(to_regclass(name)), 0) FROM unnest(@names) WITH ORDINALITY AS t (name)",
+            database,
+            "SELECT ordinality, coalesce(pg_relation_filenode(to_regclass(name)), 0) FROM unnest(@names) WITH ORDINALITY AS t (name)",
             row => (tables[(int)row.GetInt64(0) - 1].Name, row.GetFieldValue<uint>(1)), cancellationToken,
             ("names", tables.Select(t => t.Name.Sql).ToArray())).ConfigureAwait(false)];
 }
 
-/// <summary>Connections to one database whose transactions all see the same moment: REPEATABLE READ with one exported snapshot, read only.</summary>
+/// <summary>
+/// Connections to one database whose transactions all see the same moment: REPEATABLE READ with one exported snapshot, read only.
+/// </summary>
 internal sealed class SnapshotGroup : IAsyncDisposable
 {
     private SnapshotGroup(IReadOnlyList<NpgsqlConnection> connections) => Connections = connections;
@@ -164,12 +180,14 @@ internal sealed class SnapshotGroup : IAsyncDisposable
                     cancellationToken).ConfigureAwait(false);
                 if (i == 0)
                 {
-                    snapshot = await Sql.ScalarAsync(connections[0], "SELECT pg_export_snapshot()", cancellationToken).ConfigureAwait(false);
+                    snapshot = await Sql.ScalarAsync(connections[0], "SELECT pg_export_snapshot()", cancellationToken)
+                        .ConfigureAwait(false);
                 }
                 else
                 {
                     await Sql.ExecuteAsync(
-                        connections[i], $"SET TRANSACTION SNAPSHOT {TableName.Literal(snapshot!)}", cancellationToken).ConfigureAwait(false);
+                        connections[i], $"SET TRANSACTION SNAPSHOT {TableName.Literal(snapshot!)}", cancellationToken)
+                        .ConfigureAwait(false);
                 }
             }
 

@@ -3,8 +3,9 @@ using Npgsql.Replication;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// PostgreSQL's own logical replication. The first copy is ours, in parallel and in one snapshot, which the slot begins at; what changed since is
-/// applied by a subscription. Tables left over from an interrupted copy are copied by PostgreSQL itself, whose own slots fill the time between.
+/// PostgreSQL's own logical replication. The first copy is ours, in parallel and in one snapshot, which the slot begins at; what changed
+/// since is applied by a subscription. Tables left over from an interrupted copy are copied by PostgreSQL itself, whose own slots fill the
+/// time between.
 /// </summary>
 /// <param name="databases">Source and target; in a rollback they have changed places.</param>
 /// <param name="catalog">The source's.</param>
@@ -39,21 +40,26 @@ internal sealed class LogicalEngine(
 
         // The snapshot it exports lasts as long as this connection does nothing else.
         var settings = SwitchoverDatabases.SettingsOf(databases.SourceUri);
-        (settings.Host, settings.Port) = await SwitchoverDatabases.ServerOfAsync(databases.SourceUri, databases.Source, cancellationToken).ConfigureAwait(false);
+        (settings.Host, settings.Port) = await SwitchoverDatabases.ServerOfAsync(databases.SourceUri, databases.Source, cancellationToken)
+            .ConfigureAwait(false);
         settings.TargetSessionAttributes = null;
-        settings.Options = SessionDefaults.Options(databases.SourceUri, await Sql.MajorAsync(databases.Source, cancellationToken).ConfigureAwait(false));
-        settings.ApplicationName = await Sql.ScalarAsync(databases.Source, "SHOW application_name", cancellationToken).ConfigureAwait(false);
+        settings.Options = SessionDefaults.Options(
+            databases.SourceUri, await Sql.MajorAsync(databases.Source, cancellationToken).ConfigureAwait(false));
+        settings.ApplicationName = await Sql.ScalarAsync(databases.Source, "SHOW application_name", cancellationToken)
+            .ConfigureAwait(false);
 
         // A new slot waits for the server's open transactions, however long they take.
         settings.CommandTimeout = 0;
         _slotOwner = new LogicalReplicationConnection(settings.ConnectionString);
         await _slotOwner.Open(cancellationToken).ConfigureAwait(false);
         var slot = await _slotOwner.CreatePgOutputReplicationSlot(
-            _link.Name, slotSnapshotInitMode: LogicalSlotSnapshotInitMode.Export, cancellationToken: cancellationToken).ConfigureAwait(false);
+            _link.Name, slotSnapshotInitMode: LogicalSlotSnapshotInitMode.Export, cancellationToken: cancellationToken)
+            .ConfigureAwait(false);
         await witness.TestifyAsync(_link.Name, cancellationToken).ConfigureAwait(false);
         _snapshot = slot.SnapshotName;
         return Invariant(
-            $"slot {_link.Name} from {slot.ConsistentPoint}, {_catalog.Tables.Count} tables published{(whole > 0 ? $", {whole} of them by whole rows" : "")}");
+            $"slot {_link.Name} from {slot.ConsistentPoint}, {_catalog.Tables.Count} tables ")
+                + Invariant($"published{(whole > 0 ? $", {whole} of them by whole rows" : "")}");
     }
 
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
@@ -64,7 +70,10 @@ internal sealed class LogicalEngine(
         }
 
         var copied = await new TableCopier(databases, time).CopyAsync(
-            _catalog, new TableCopyRequest { Run = links.RunId, Jobs = options.Jobs, Snapshot = _snapshot, Truncate = options.TruncateTarget }, progress, cancellationToken).ConfigureAwait(false);
+            _catalog,
+            new TableCopyRequest { Run = links.RunId, Jobs = options.Jobs, Snapshot = _snapshot, Truncate = options.TruncateTarget },
+            progress, cancellationToken)
+            .ConfigureAwait(false);
         await ReleaseSnapshotAsync().ConfigureAwait(false);
         return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes in {copied.ElapsedSeconds:0.0} s");
     }
@@ -148,14 +157,16 @@ internal sealed class LogicalEngine(
     public async ValueTask DisposeAsync() => await ReleaseSnapshotAsync().ConfigureAwait(false);
 
     /// <summary>
-    /// An interrupted run's snapshot is gone, and with it the moment its slot began at. Tables that were done by then stay, and their changes are in the slot;
-    /// the others come from PostgreSQL's own table synchronization.
+    /// An interrupted run's snapshot is gone, and with it the moment its slot began at. Tables that were done by then stay, and their
+    /// changes are in the slot; the others come from PostgreSQL's own table synchronization.
     /// </summary>
     private async Task<string> CopyRestAsync(CancellationToken cancellationToken)
     {
         var done = await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false)
             ? await _link.SubscribedTablesAsync(cancellationToken).ConfigureAwait(false)
-            : await Sql.OnAsync(databases.Target, target => TableCopier.ReadCompleteAsync(target, links.RunId, cancellationToken), cancellationToken).ConfigureAwait(false);
+            : await Sql.OnAsync(
+                databases.Target, target => TableCopier.ReadCompleteAsync(target, links.RunId, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
         var rest = _catalog.Tables.Where(t => !done.Contains(t.Name)).ToList();
         await EmptyAsync(rest, cancellationToken).ConfigureAwait(false);
         if (options.CopySchema)
@@ -172,14 +183,16 @@ internal sealed class LogicalEngine(
         await _link.RefreshAsync(time, cancellationToken).ConfigureAwait(false);
         if (options.CopySchema)
         {
-            // Constraints come next, and need what was corrected since they failed. So do triggers, which are muted only when all are there.
+            // Constraints come next, and need what was corrected since they failed. So do triggers, which are muted only when all are
+            // there.
             await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
             await _link.HaltAsync(time, cancellationToken).ConfigureAwait(false);
         }
 
         return rest.Count == 0
             ? "copied before"
-            : Invariant($"{_catalog.Tables.Count - rest.Count} tables were copied before the interruption, {rest.Count} by table synchronization now");
+            : Invariant($"{_catalog.Tables.Count - rest.Count} tables were copied before the interruption, {rest.Count} by table ")
+                + Invariant($"synchronization now");
     }
 
     /// <summary>An earlier copy is of no use once its slot was dropped or has lost its WAL: nobody knows what has changed since.</summary>
@@ -194,7 +207,8 @@ internal sealed class LogicalEngine(
 
         var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
-        await TableCopier.ForgetAsync(target, links.RunId, [.. _catalog.Tables.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
+        await TableCopier.ForgetAsync(target, links.RunId, [.. _catalog.Tables.Select(t => t.Name)], cancellationToken)
+            .ConfigureAwait(false);
         await _link.RemoveAsync(time, cancellationToken).ConfigureAwait(false);
     }
 
@@ -222,8 +236,8 @@ internal sealed class LogicalEngine(
 }
 
 /// <summary>
-/// How the flows of a switchover are named: by its id and where they lead, the same whether the application goes there for the first time, back, or there
-/// again, so that a way that failed can be tried again.
+/// How the flows of a switchover are named: by its id and where they lead, the same whether the application goes there for the first time,
+/// back, or there again, so that a way that failed can be tried again.
 /// </summary>
 /// <param name="RunId">The switchover.</param>
 /// <param name="Forward">The flow from the run's source to its target.</param>

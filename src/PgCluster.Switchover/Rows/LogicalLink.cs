@@ -3,8 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// One direction of logical replication: a publication and a slot on the side that changes flow from, a subscription on the side they flow to, all three
-/// of the same name. Whatever has that name is this link's, so that another process can go on with it or take it away.
+/// One direction of logical replication: a publication and a slot on the side that changes flow from, a subscription on the side they flow
+/// to, all three of the same name. Whatever has that name is this link's, so that another process can go on with it or take it away.
 /// </summary>
 /// <param name="name">Name of the three.</param>
 /// <param name="from">The side that publishes.</param>
@@ -39,7 +39,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
     }
 
     internal Task PublishOnlyAsync(IEnumerable<SwitchoverTable> tables, CancellationToken cancellationToken) => Sql.ExecuteAsync(
-        from, $"ALTER PUBLICATION {Quoted} SET TABLE {string.Join(", ", tables.Select(t => $"ONLY {t.Name.Sql}").Append(MarkerTable))}", cancellationToken);
+        from, $"ALTER PUBLICATION {Quoted} SET TABLE {string.Join(", ", tables.Select(t => $"ONLY {t.Name.Sql}").Append(MarkerTable))}",
+        cancellationToken);
 
     internal Task<bool> HasSlotAsync(CancellationToken cancellationToken) => HasSlotAsync(name, cancellationToken);
 
@@ -57,10 +58,12 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         """,
         row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken).ConfigureAwait(false)).ToHashSet();
 
-    internal Task<bool> HasSubscriptionAsync(CancellationToken cancellationToken) => ExistsAsync(to, "pg_subscription", "subname", cancellationToken);
+    internal Task<bool> HasSubscriptionAsync(CancellationToken cancellationToken) =>
+        ExistsAsync(to, "pg_subscription", "subname", cancellationToken);
 
     /// <summary>
-    /// Makes ready for <see cref="KeepFromNowAsync"/>: a new slot waits for every transaction of its server, which may take its time, and clients must not.
+    /// Makes ready for <see cref="KeepFromNowAsync"/>: a new slot waits for every transaction of its server, which may take its time, and
+    /// clients must not.
     /// </summary>
     internal async Task PrepareSlotAsync(CancellationToken cancellationToken)
     {
@@ -68,7 +71,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         {
             var witness = await SlotWitness.CallAsync(from, Early, cancellationToken).ConfigureAwait(false);
             await using var guard = witness.ConfigureAwait(false);
-            await Sql.ScalarAsync(from, $"SELECT pg_create_logical_replication_slot({EarlyLiteral}, 'pgoutput')::text", cancellationToken).ConfigureAwait(false);
+            await Sql.ScalarAsync(from, $"SELECT pg_create_logical_replication_slot({EarlyLiteral}, 'pgoutput')::text", cancellationToken)
+                .ConfigureAwait(false);
             await witness.TestifyAsync(Early, cancellationToken).ConfigureAwait(false);
         }
 
@@ -76,8 +80,9 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
     }
 
     /// <summary>
-    /// From its return on the slot keeps every change, and none from before. It is made as a copy of the prepared one, for a copy is on disk at once: where a
-    /// slot was advanced to is forgotten when the server crashes before its next checkpoint, and changes would flow that had come from the other side.
+    /// From its return on the slot keeps every change, and none from before. It is made as a copy of the prepared one, for a copy is on
+    /// disk at once: where a slot was advanced to is forgotten when the server crashes before its next checkpoint, and changes would flow
+    /// that had come from the other side.
     /// </summary>
     internal async Task KeepFromNowAsync(CancellationToken cancellationToken)
     {
@@ -87,7 +92,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             await Sql.ExecuteAsync(from, $"SELECT pg_drop_replication_slot({Literal})", cancellationToken).ConfigureAwait(false);
         }
 
-        await Sql.ScalarAsync(from, $"SELECT pg_copy_logical_replication_slot({EarlyLiteral}, {Literal})::text", cancellationToken).ConfigureAwait(false);
+        await Sql.ScalarAsync(from, $"SELECT pg_copy_logical_replication_slot({EarlyLiteral}, {Literal})::text", cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>Gives up what <see cref="PrepareSlotAsync"/> made.</summary>
@@ -100,9 +106,12 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         var connection = await from.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
         await Sql.ExecuteAsync(
-            connection, "BEGIN; SET LOCAL synchronous_commit = local; UPDATE pgcluster_switchover.state SET changed_at = clock_timestamp(); COMMIT",
+            connection,
+            "BEGIN; SET LOCAL synchronous_commit = local; UPDATE pgcluster_switchover.state SET changed_at = clock_timestamp(); COMMIT",
             cancellationToken).ConfigureAwait(false);
-        await Sql.ScalarAsync(connection, $"SELECT pg_replication_slot_advance({EarlyLiteral}, pg_current_wal_flush_lsn())::text", cancellationToken).ConfigureAwait(false);
+        await Sql.ScalarAsync(
+            connection, $"SELECT pg_replication_slot_advance({EarlyLiteral}, pg_current_wal_flush_lsn())::text", cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>Starts to apply what the slot kept.</summary>
@@ -111,7 +120,9 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
     {
         // One without a slot was about to be dropped when its server, or the run, died.
         await Sql.ExecuteAsync(
-            to, $"DO $$ BEGIN IF EXISTS (SELECT FROM pg_subscription WHERE subname = {Literal} AND subslotname IS NULL) THEN DROP SUBSCRIPTION {Quoted}; END IF; END $$",
+            to,
+            $"DO $$ BEGIN IF EXISTS (SELECT FROM pg_subscription WHERE subname = {Literal} AND subslotname IS NULL) THEN DROP SUBSCRIPTION "
+                + $"{Quoted}; END IF; END $$",
             cancellationToken).ConfigureAwait(false);
         if (await HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
         {
@@ -125,16 +136,22 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         // From PostgreSQL 16 on a worker applies changes as each table's owner, and refuses a table that forces row security on that owner.
         var asOwner = connection.PostgreSqlVersion.Major >= 16 && await Sql.ScalarAsync<bool>(
             connection, "SELECT EXISTS (SELECT FROM pg_class WHERE relforcerowsecurity)", cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher, asOwner), cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher, asOwner), cancellationToken)
+            .ConfigureAwait(false);
     }
 
-    /// <summary>Lets PostgreSQL copy the tables that the publication has and the subscription has not, and waits until all are in step.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: the workers that copy fail again and again.</exception>
+    /// <summary>
+    /// Lets PostgreSQL copy the tables that the publication has and the subscription has not, and waits until all are in step.
+    /// </summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PostgresUnavailable"/>: the workers that copy fail again and again.
+    /// </exception>
     internal async Task RefreshAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var connection = await to.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, $"ALTER SUBSCRIPTION {Quoted} REFRESH PUBLICATION WITH (copy_data = true)", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, $"ALTER SUBSCRIPTION {Quoted} REFRESH PUBLICATION WITH (copy_data = true)", cancellationToken)
+            .ConfigureAwait(false);
         var watch = new ApplyWatch(time);
         while (true)
         {
@@ -160,7 +177,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
     }
 
     /// <summary>Bytes of WAL between what was written and what the other side has confirmed.</summary>
-    internal async Task<long> GetLagAsync(CancellationToken cancellationToken) => (await LookAsync(cancellationToken).ConfigureAwait(false)).Lag;
+    internal async Task<long> GetLagAsync(CancellationToken cancellationToken) =>
+        (await LookAsync(cancellationToken).ConfigureAwait(false)).Lag;
 
     /// <summary>Returns when less than that many bytes of WAL wait, with how many do.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: the apply worker fails again and again.</exception>
@@ -181,17 +199,21 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
     }
 
     /// <summary>Returns when the subscriber has applied every commit made before the call.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: the apply worker fails again and again, or was disabled.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PostgresUnavailable"/>: the apply worker fails again and again, or was disabled.
+    /// </exception>
     internal async Task<TimeSpan> SettleAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
         var watch = new ApplyWatch(time);
         var token = Guid.NewGuid();
         var mark = TableName.Literal(token.ToString());
-        await Sql.ExecuteAsync(from, $"DELETE FROM {MarkerTable}; INSERT INTO {MarkerTable} (run_id) VALUES ({mark})", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(from, $"DELETE FROM {MarkerTable}; INSERT INTO {MarkerTable} (run_id) VALUES ({mark})", cancellationToken)
+            .ConfigureAwait(false);
         var connection = await to.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        while (await Sql.ScalarAsync(connection, $"SELECT 1 FROM {MarkerTable} WHERE run_id = {mark}", cancellationToken).ConfigureAwait(false) is null)
+        while (await Sql.ScalarAsync(connection, $"SELECT 1 FROM {MarkerTable} WHERE run_id = {mark}", cancellationToken)
+            .ConfigureAwait(false) is null)
         {
             var isLong = time.GetElapsedTime(began) > TimeSpan.FromSeconds(1);
             if (isLong)
@@ -208,13 +230,15 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
     }
 
     /// <summary>Stops applying; the slot goes on keeping.</summary>
-    internal Task DisableAsync(CancellationToken cancellationToken) => Sql.ExecuteAsync(to, $"ALTER SUBSCRIPTION {Quoted} DISABLE", cancellationToken);
+    internal Task DisableAsync(CancellationToken cancellationToken) =>
+        Sql.ExecuteAsync(to, $"ALTER SUBSCRIPTION {Quoted} DISABLE", cancellationToken);
 
     /// <summary>The same, and returns when the worker has ended.</summary>
     internal async Task HaltAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         await DisableAsync(cancellationToken).ConfigureAwait(false);
-        while (await Sql.ScalarAsync(to, $"SELECT max(pid) FROM pg_stat_subscription WHERE subname = {Literal}", cancellationToken).ConfigureAwait(false) is not null)
+        while (await Sql.ScalarAsync(to, $"SELECT max(pid) FROM pg_stat_subscription WHERE subname = {Literal}", cancellationToken)
+            .ConfigureAwait(false) is not null)
         {
             await Task.Delay(SlowPoll, time, cancellationToken).ConfigureAwait(false);
         }
@@ -233,7 +257,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 
         await ForgetPreparedAsync(cancellationToken).ConfigureAwait(false);
 
-        // The walsender of a subscription that was just dropped may hold the slot for a moment; one of a server that was cut off has to be ended.
+        // The walsender of a subscription that was just dropped may hold the slot for a moment; one of a server that was cut off has to be
+        // ended.
         var began = time.GetTimestamp();
         while (await HasSlotAsync(cancellationToken).ConfigureAwait(false))
         {
@@ -241,12 +266,15 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             {
                 await Sql.ExecuteAsync(from, $"SELECT pg_drop_replication_slot({Literal})", cancellationToken).ConfigureAwait(false);
             }
-            catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.ObjectInUse && time.GetElapsedTime(began) < TimeSpan.FromSeconds(30))
+            catch (PostgresException e)
+                when (e.SqlState is PostgresErrorCodes.ObjectInUse && time.GetElapsedTime(began) < TimeSpan.FromSeconds(30))
             {
                 if (time.GetElapsedTime(began) > TimeSpan.FromSeconds(2))
                 {
                     await Sql.ScalarAsync(
-                        from, $"SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = {Literal} AND active_pid IS NOT NULL",
+                        from,
+                        $"SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = {Literal} AND "
+                            + $"active_pid IS NOT NULL",
                         cancellationToken).ConfigureAwait(false);
                 }
 
@@ -283,31 +311,38 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         {
             throw new PgClusterException(
                 Reason.PostgresUnavailable,
-                $"nothing has been applied for {ApplyWatch.Limit.TotalSeconds:0} s: the worker of subscription {name} fails again and again. "
+                $"nothing has been applied for {ApplyWatch.Limit.TotalSeconds:0} s: the worker of subscription {name} fails "
+                + $"again and again. "
                 + "The logs of both servers say why; when that cannot be repaired, reset the switchover and start it again");
         }
     }
 
     private async Task ThrowIfDisabledAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        var enabled = await Sql.ScalarAsync(connection, $"SELECT subenabled FROM pg_subscription WHERE subname = {Literal}", cancellationToken).ConfigureAwait(false);
+        var enabled =
+            await Sql.ScalarAsync(connection, $"SELECT subenabled FROM pg_subscription WHERE subname = {Literal}", cancellationToken)
+                .ConfigureAwait(false);
         if (enabled != "True")
         {
             throw new PgClusterException(
-                Reason.PostgresUnavailable, $"the subscription {name} on the target is {(enabled is null ? "gone" : "disabled")}; the target server's log says why");
+                Reason.PostgresUnavailable,
+                $"the subscription {name} on the target is {(enabled is null ? "gone" : "disabled")}; the target server's log says why");
         }
     }
 
     private async Task<bool> HasSlotAsync(string slot, CancellationToken cancellationToken) => await Sql.ScalarAsync(
-        from, $"SELECT 1 FROM pg_replication_slots WHERE slot_name = {TableName.Literal(slot)}", cancellationToken).ConfigureAwait(false) is not null;
+        from, $"SELECT 1 FROM pg_replication_slots WHERE slot_name = {TableName.Literal(slot)}", cancellationToken)
+        .ConfigureAwait(false) is not null;
 
     private async Task<bool> ExistsAsync(NpgsqlDataSource side, string catalog, string column, CancellationToken cancellationToken) =>
-        await Sql.ScalarAsync(side, $"SELECT 1 FROM {catalog} WHERE {column} = {Literal}", cancellationToken).ConfigureAwait(false) is not null;
+        await Sql.ScalarAsync(side, $"SELECT 1 FROM {catalog} WHERE {column} = {Literal}", cancellationToken)
+            .ConfigureAwait(false) is not null;
 }
 
 /// <summary>
-/// Tells a replication worker that fails again and again from one that is busy with a large transaction or table: neither gets on for a long time, but the
-/// failing one is away most of that time. Works on every version: how often a worker failed is counted by servers from 15 on only.
+/// Tells a replication worker that fails again and again from one that is busy with a large transaction or table: neither gets on for a
+/// long time, but the failing one is away most of that time. Works on every version: how often a worker failed is counted by servers from
+/// 15 on only.
 /// </summary>
 internal sealed class ApplyWatch(TimeProvider time)
 {
@@ -347,7 +382,8 @@ internal static class Subscriptions
 
         // A superuser's subscription may use the server's password file; anybody else's has to hold the password.
         info = superuser ? info : info.With("password", publisher.FindPassword() ?? "");
-        return $"{Sql.Unlogged(subscriber)}CREATE SUBSCRIPTION {TableName.Quote(name)} CONNECTION {TableName.Literal(info.ToString())} PUBLICATION {TableName.Quote(name)} "
+        return $"{Sql.Unlogged(subscriber)}CREATE SUBSCRIPTION {TableName.Quote(name)} CONNECTION {TableName.Literal(info.ToString())} "
+            + $"PUBLICATION {TableName.Quote(name)} "
             + $"WITH (create_slot = false, slot_name = {TableName.Literal(name)}, copy_data = false, enabled = true"
             + (runAsOwner ? ", run_as_owner = true)" : ")");
     }

@@ -3,8 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Gives tables that have none a replica identity for as long as they are published: without one PostgreSQL refuses the application's updates and
-/// deletes. What was before is kept in the database itself, so that another process can put it back.
+/// Gives tables that have none a replica identity for as long as they are published: without one PostgreSQL refuses the application's
+/// updates and deletes. What was before is kept in the database itself, so that another process can put it back.
 /// </summary>
 internal static class ReplicaIdentities
 {
@@ -15,11 +15,14 @@ internal static class ReplicaIdentities
         NpgsqlDataSource side, IReadOnlyList<SwitchoverTable> tables, TimeProvider time, CancellationToken cancellationToken)
     {
         await Sql.ExecuteAsync(
-            side, $"CREATE TABLE IF NOT EXISTS {Memory} (relation text PRIMARY KEY, was text NOT NULL)", cancellationToken).ConfigureAwait(false);
+            side, $"CREATE TABLE IF NOT EXISTS {Memory} (relation text PRIMARY KEY, was text NOT NULL)", cancellationToken)
+            .ConfigureAwait(false);
 
         // The catalog is the source's, and may show what an interrupted run has set there.
         var here = await Sql.QueryAsync(
-            side, "SELECT place, relreplident::text FROM unnest(@names) WITH ORDINALITY AS t (name, place) JOIN pg_class ON oid = to_regclass(name)",
+            side,
+            "SELECT place, relreplident::text FROM unnest(@names) WITH ORDINALITY AS t (name, place) JOIN pg_class ON oid = "
+                + "to_regclass(name)",
             row => tables[(int)row.GetInt64(0) - 1] with { ReplicaIdentity = row.GetString(1)[0] }, cancellationToken,
             ("names", tables.Select(t => t.Name.Sql).ToArray())).ConfigureAwait(false);
         var whole = 0;
@@ -49,18 +52,24 @@ internal static class ReplicaIdentities
             return;
         }
 
-        foreach (var relation in await Sql.ListAsync(side, $"SELECT relation FROM {Memory} WHERE to_regclass(relation) IS NOT NULL", cancellationToken).ConfigureAwait(false))
+        foreach (var relation in
+            await Sql.ListAsync(side, $"SELECT relation FROM {Memory} WHERE to_regclass(relation) IS NOT NULL", cancellationToken)
+                .ConfigureAwait(false))
         {
-            var was = await Sql.ScalarAsync(side, $"SELECT was FROM {Memory} WHERE relation = {TableName.Literal(relation)}", cancellationToken).ConfigureAwait(false);
+            var was =
+                await Sql.ScalarAsync(side, $"SELECT was FROM {Memory} WHERE relation = {TableName.Literal(relation)}", cancellationToken)
+                    .ConfigureAwait(false);
             await ChangeAsync(
                 side,
-                $"ALTER TABLE {relation} REPLICA IDENTITY {(was == "n" ? "NOTHING" : "DEFAULT")}; DELETE FROM {Memory} WHERE relation = {TableName.Literal(relation)}",
+                $"ALTER TABLE {relation} REPLICA IDENTITY {(was == "n" ? "NOTHING" : "DEFAULT")}; DELETE FROM {Memory} WHERE relation = "
+                    + $"{TableName.Literal(relation)}",
                 relation, time, cancellationToken).ConfigureAwait(false);
         }
 
         await Sql.ExecuteAsync(side, $"DROP TABLE {Memory}", cancellationToken).ConfigureAwait(false);
     }
 
-    private static Task ChangeAsync(NpgsqlDataSource side, string sql, string table, TimeProvider time, CancellationToken cancellationToken) =>
+    private static Task ChangeAsync(
+        NpgsqlDataSource side, string sql, string table, TimeProvider time, CancellationToken cancellationToken) =>
         Sql.OnAsync(side, connection => TableLocks.RunAsync(connection, table, sql, time, cancellationToken), cancellationToken);
 }

@@ -3,12 +3,14 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Triggers that are ENABLE ALWAYS or REPLICA would act on carried rows a second time, so they are muted in the database that is not in charge.
-/// What they were is kept there, for another process to put back.
+/// Triggers that are ENABLE ALWAYS or REPLICA would act on carried rows a second time, so they are muted in the database that is not in
+/// charge. What they were is kept there, for another process to put back.
 /// </summary>
 internal static class ReplicaTriggers
 {
-    /// <summary>Those triggers g of tables c. A row trigger fires by its state on the partition, where it is internal before PostgreSQL 15.</summary>
+    /// <summary>
+    /// Those triggers g of tables c. A row trigger fires by its state on the partition, where it is internal before PostgreSQL 15.
+    /// </summary>
     internal const string Active = $"""
         pg_trigger g JOIN pg_class c ON c.oid = g.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_proc p ON p.oid = g.tgfoid
         WHERE g.tgenabled IN ('A', 'R') AND (NOT g.tgisinternal OR g.tgconstraint = 0) AND (c.relkind = 'r' OR (c.relkind = 'p' AND g.tgtype & 1 = 0))
@@ -31,11 +33,14 @@ internal static class ReplicaTriggers
     /// <summary>Mutes them; for ordinary sessions nothing changes. Returns how many they were.</summary>
     internal static async Task<int> MuteAsync(NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken)
     {
-        var statements = await Sql.QueryAsync(connection, CatalogReader.WithValues(Mute, options), row => row.GetString(0), cancellationToken).ConfigureAwait(false);
+        var statements =
+            await Sql.QueryAsync(connection, CatalogReader.WithValues(Mute, options), row => row.GetString(0), cancellationToken)
+                .ConfigureAwait(false);
         if (statements.Count > 0)
         {
             await Sql.ExecuteAsync(
-                connection, $"CREATE TABLE IF NOT EXISTS {Memory} (schema text, relation text, name text, was text); {string.Concat(statements)}",
+                connection,
+                $"CREATE TABLE IF NOT EXISTS {Memory} (schema text, relation text, name text, was text); {string.Concat(statements)}",
                 cancellationToken).ConfigureAwait(false);
         }
 

@@ -12,20 +12,23 @@ internal static class SequenceSync
     // The time to plan a UNION grows faster than its length.
     private const int Batch = 50;
 
-    private const string Write = "SELECT count(setval(name::regclass, v, called)) FROM unnest(@names, @values, @called) AS p (name, v, called)";
+    private const string Write =
+        "SELECT count(setval(name::regclass, v, called)) FROM unnest(@names, @values, @called) AS p (name, v, called)";
 
     internal static async Task<List<SequencePosition>> ReadAsync(
         NpgsqlConnection connection, IEnumerable<string> sequences, CancellationToken cancellationToken)
     {
         var queries = sequences.Chunk(Batch)
-            .Select(batch => string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s)}, last_value, is_called FROM {s}")));
+            .Select(
+                batch => string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s)}, last_value, is_called FROM {s}")));
         return await Sql.QueryAsync(
             connection, string.Join(';', queries), row => new SequencePosition(row.GetString(0), row.GetInt64(1), row.GetBoolean(2)),
             cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Needs UPDATE on each sequence.</summary>
-    internal static Task WriteAsync(NpgsqlConnection connection, IReadOnlyList<SequencePosition> positions, CancellationToken cancellationToken) =>
+    internal static Task WriteAsync(
+        NpgsqlConnection connection, IReadOnlyList<SequencePosition> positions, CancellationToken cancellationToken) =>
         Sql.ExecuteAsync(
             connection, Write, cancellationToken, ("names", positions.Select(p => p.Name).ToArray()),
             ("values", positions.Select(p => p.LastValue).ToArray()), ("called", positions.Select(p => p.IsCalled).ToArray()));
@@ -33,7 +36,8 @@ internal static class SequenceSync
     /// <summary>Moves the target's sequences past the values that the source gave out after its positions were copied.</summary>
     /// <returns>The sequences from which the target had given out values by then as well.</returns>
     internal static async Task<List<string>> CatchUpAsync(
-        NpgsqlConnection target, IReadOnlyList<SequencePosition> copied, IEnumerable<SequencePosition> final, CancellationToken cancellationToken)
+        NpgsqlConnection target, IReadOnlyList<SequencePosition> copied, IEnumerable<SequencePosition> final,
+        CancellationToken cancellationToken)
     {
         var late = final.Except(copied).ToList();
         if (late.Count == 0)

@@ -3,11 +3,13 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Makes what a new logical slot decodes first right. A slot is created by waiting, twice, for the transactions of the server; whenever decoding starts again
-/// before the subscriber has confirmed anything, that wait is gone through again in the WAL, and by then PostgreSQL ignores changes of the catalog that were
-/// made between the two waits. A table truncated there is not found any more («could not map filenode … to relation OID»), and the slot is of no use.
+/// Makes what a new logical slot decodes first right. A slot is created by waiting, twice, for the transactions of the server; whenever
+/// decoding starts again before the subscriber has confirmed anything, that wait is gone through again in the WAL, and by then PostgreSQL
+/// ignores changes of the catalog that were made between the two waits. A table truncated there is not found any more («could not map
+/// filenode … to relation OID»), and the slot is of no use.
 /// <para>
-/// A slot that was there before has seen everything, and writes down what it knows wherever the other's decoding may begin: decoding starts from that.
+/// A slot that was there before has seen everything, and writes down what it knows wherever the other's decoding may begin: decoding starts
+/// from that.
 /// </para>
 /// </summary>
 internal sealed class SlotWitness : IAsyncDisposable
@@ -31,7 +33,8 @@ internal sealed class SlotWitness : IAsyncDisposable
         try
         {
             await Sql.ScalarAsync(
-                connection, $"SELECT pg_create_logical_replication_slot({witness._name}, 'pgoutput', true)::text", cancellationToken).ConfigureAwait(false);
+                connection, $"SELECT pg_create_logical_replication_slot({witness._name}, 'pgoutput', true)::text", cancellationToken)
+                .ConfigureAwait(false);
             return witness;
         }
         catch

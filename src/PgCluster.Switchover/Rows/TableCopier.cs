@@ -6,8 +6,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Copies tables from source to target, several at a time, with as little memory whatever their size. What it has done it remembers on the target,
-/// in the transaction that brings the rows.
+/// Copies tables from source to target, several at a time, with as little memory whatever their size. What it has done it remembers on the
+/// target, in the transaction that brings the rows.
 /// </summary>
 /// <param name="databases">Source and target.</param>
 /// <param name="time">Where time comes from.</param>
@@ -24,7 +24,8 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
     /// <param name="cancellationToken">Stops it.</param>
     /// <returns>How far it came: tables that were there already are counted as done.</returns>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PostgresUnavailable"/>: a server refused or went away; <see cref="Reason.PreflightFailed"/>: the role may not do it.
+    /// <see cref="Reason.PostgresUnavailable"/>: a server refused or went away; <see cref="Reason.PreflightFailed"/>: the role may not do
+    /// it.
     /// </exception>
     public Task<SwitchoverProgress> CopyAsync(
         SwitchoverCatalog catalog, TableCopyRequest request, IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
@@ -38,10 +39,12 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
     {
         if (await ExistsAsync(target, cancellationToken).ConfigureAwait(false))
         {
-            // The rows stay, with a number of parts that is never reached: they say that the table holds rows of this run and has to be emptied.
+            // The rows stay, with a number of parts that is never reached: they say that the table holds rows of this run and has to be
+            // emptied.
             await Sql.ExecuteAsync(
                 target,
-                $"UPDATE {Copied} AS c SET parts = 0 FROM unnest(@schemas, @names) AS t (s, n) WHERE c.run_id = @run AND c.schema = t.s AND c.name = t.n",
+                $"UPDATE {Copied} AS c SET parts = 0 FROM unnest(@schemas, @names) AS t (s, n) WHERE c.run_id = @run AND c.schema = t.s "
+                    + $"AND c.name = t.n",
                 cancellationToken,
                 ("run", run),
                 ("schemas", tables.Select(t => t.Schema).ToArray()),
@@ -54,15 +57,19 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         Sql.ExecuteAsync(target, $"DROP TABLE IF EXISTS {Copied}", cancellationToken);
 
     /// <summary>Tables of a run that are complete.</summary>
-    internal static async Task<IReadOnlySet<TableName>> ReadCompleteAsync(NpgsqlConnection target, Guid run, CancellationToken cancellationToken) =>
+    internal static async Task<IReadOnlySet<TableName>> ReadCompleteAsync(
+        NpgsqlConnection target, Guid run, CancellationToken cancellationToken) =>
         await ExistsAsync(target, cancellationToken).ConfigureAwait(false)
-            ? (await ReadKnownAsync(target, run, cancellationToken).ConfigureAwait(false)).Where(t => t.Value).Select(t => t.Key).ToHashSet()
+            ? (await ReadKnownAsync(target, run, cancellationToken).ConfigureAwait(false)).Where(t => t.Value).Select(t => t.Key)
+                .ToHashSet()
             : [];
 
-    private static async Task<Dictionary<TableName, bool>> ReadKnownAsync(NpgsqlConnection target, Guid run, CancellationToken cancellationToken) =>
+    private static async Task<Dictionary<TableName, bool>> ReadKnownAsync(
+        NpgsqlConnection target, Guid run, CancellationToken cancellationToken) =>
         (await Sql.QueryAsync(
             target,
-            $"SELECT schema, name, count(*) = max(parts) AND min(parts) = max(parts) FROM {Copied} WHERE run_id = @run GROUP BY schema, name",
+            $"SELECT schema, name, count(*) = max(parts) AND min(parts) = max(parts) FROM {Copied} WHERE run_id = @run GROUP BY schema, "
+                + $"name",
             row => (Table: new TableName(row.GetString(0), row.GetString(1)), Complete: row.GetBoolean(2)),
             cancellationToken,
             ("run", run)).ConfigureAwait(false)).ToDictionary(t => t.Table, t => t.Complete);
@@ -124,7 +131,9 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         bool MayTruncate(CopyPart part) => part.Count == 1 && !part.Table.HasMutableCheck && !referenced.Contains(part.Table.Name);
     }
 
-    /// <summary>Empties what has to be, forgets what does not hold any more, and says which tables are missing and whether they were emptied.</summary>
+    /// <summary>
+    /// Empties what has to be, forgets what does not hold any more, and says which tables are missing and whether they were emptied.
+    /// </summary>
     private static async Task<Dictionary<TableName, bool>> PrepareAsync(
         NpgsqlConnection target, SwitchoverCatalog catalog, TableCopyRequest request, CancellationToken cancellationToken)
     {
@@ -145,10 +154,12 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         var missing = catalog.Tables
             .Where(t => !(request.KeepCopied && known.GetValueOrDefault(t.Name)))
             .ToDictionary(t => t.Name, t => request.Truncate || t.OfExtension || known.ContainsKey(t.Name));
-        await TargetTables.TruncateAsync(target, [.. missing.Where(t => t.Value).Select(t => t.Key)], cancellationToken).ConfigureAwait(false);
+        await TargetTables.TruncateAsync(target, [.. missing.Where(t => t.Value).Select(t => t.Key)], cancellationToken)
+            .ConfigureAwait(false);
         await Sql.ExecuteAsync(
             target,
-            $"DELETE FROM {Copied} AS c USING unnest(@schemas, @names) AS t (s, n) WHERE c.run_id = @run AND c.schema = t.s AND c.name = t.n",
+            $"DELETE FROM {Copied} AS c USING unnest(@schemas, @names) AS t (s, n) WHERE c.run_id = @run AND c.schema = t.s "
+                + $"AND c.name = t.n",
             cancellationToken,
             ("run", request.Run),
             ("schemas", missing.Keys.Select(t => t.Schema).ToArray()),
@@ -184,7 +195,8 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
     }
 
     private async Task WorkAsync(
-        ConcurrentQueue<CopyPart> queue, ConcurrentQueue<Exception> failures, string snapshot, Guid run, Func<CopyPart, bool> mayTruncate, CopyMeter meter,
+        ConcurrentQueue<CopyPart> queue, ConcurrentQueue<Exception> failures, string snapshot, Guid run, Func<CopyPart, bool> mayTruncate,
+        CopyMeter meter,
         CancellationTokenSource stop)
     {
         try
@@ -218,7 +230,8 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
     }
 
     private async Task CopyPartAsync(
-        NpgsqlConnection source, NpgsqlConnection target, CopyPart part, Guid run, bool mayTruncate, CopyMeter meter, CancellationToken cancellationToken)
+        NpgsqlConnection source, NpgsqlConnection target, CopyPart part, Guid run, bool mayTruncate, CopyMeter meter,
+        CancellationToken cancellationToken)
     {
         var table = part.Table;
         long bytes = 0;
@@ -261,7 +274,9 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             cancellationToken);
     }
 
-    /// <summary>When the table holds nothing, truncates it here: COPY may then write rows as if vacuumed, which saves the target writing them twice.</summary>
+    /// <summary>
+    /// When the table holds nothing, truncates it here: COPY may then write rows as if vacuumed, which saves the target writing them twice.
+    /// </summary>
     private static async Task<bool> EmptyAsync(NpgsqlConnection target, TableName table, CancellationToken cancellationToken)
     {
         await Sql.ExecuteAsync(target, $"LOCK TABLE ONLY {table.Sql} IN ACCESS EXCLUSIVE MODE", cancellationToken).ConfigureAwait(false);
@@ -288,7 +303,8 @@ internal sealed record TableCopyRequest
     public string? Snapshot { get; init; }
 
     /// <summary>
-    /// Keep tables that the same run had copied completely at an earlier snapshot: right only when every change since then reaches the target by another way.
+    /// Keep tables that the same run had copied completely at an earlier snapshot: right only when every change since then reaches the
+    /// target by another way.
     /// </summary>
     public bool KeepCopied { get; init; }
 

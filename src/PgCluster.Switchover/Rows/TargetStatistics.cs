@@ -3,7 +3,9 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>Makes the target ready for its first query: a copy brings neither the planner's statistics nor the rows of materialized views.</summary>
+/// <summary>
+/// Makes the target ready for its first query: a copy brings neither the planner's statistics nor the rows of materialized views.
+/// </summary>
 internal static class TargetStatistics
 {
     private const string Relations = $"""
@@ -12,13 +14,17 @@ internal static class TargetStatistics
 
     /// <summary>Analyzes what was copied, and fills the views that are filled on the source.</summary>
     /// <returns>What a report says of it, with what could not be done.</returns>
-    internal static async Task<string> GatherAsync(SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, CancellationToken cancellationToken)
+    internal static async Task<string> GatherAsync(
+        SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         // A partitioned table takes its partitions along.
-        var tables = catalog.Parents.Concat(catalog.Tables.Where(t => !t.IsPartition || catalog.Parents.Count == 0).OrderByDescending(t => t.Bytes).Select(t => t.Name)).ToList();
+        var tables = catalog.Parents.Concat(
+            catalog.Tables.Where(t => !t.IsPartition || catalog.Parents.Count == 0).OrderByDescending(t => t.Bytes).Select(t => t.Name))
+            .ToList();
         var left = new ConcurrentQueue<string>();
         await Parallel.ForEachAsync(
-            tables, new ParallelOptions { MaxDegreeOfParallelism = options.Jobs, CancellationToken = cancellationToken }, async (table, token) =>
+            tables, new ParallelOptions { MaxDegreeOfParallelism = options.Jobs, CancellationToken = cancellationToken },
+            async (table, token) =>
             {
                 if (await TryAsync(databases.Target, $"ANALYZE {table.Sql}", token).ConfigureAwait(false) is { } why)
                 {
@@ -28,19 +34,24 @@ internal static class TargetStatistics
         var analyzed = tables.Count - left.Count;
 
         var views = await Sql.ListAsync(
-            databases.Source, CatalogReader.WithValues($"{Relations} AND c.relkind = 'm' AND c.relispopulated ORDER BY c.oid", options), cancellationToken).ConfigureAwait(false);
+            databases.Source, CatalogReader.WithValues($"{Relations} AND c.relkind = 'm' AND c.relispopulated ORDER BY c.oid", options),
+            cancellationToken)
+            .ConfigureAwait(false);
         var empty = await FillAsync(databases.Target, views, cancellationToken).ConfigureAwait(false);
         var rest = string.Join(", ", left.Concat(empty.Select(v => $"REFRESH MATERIALIZED VIEW {v.Key} ({v.Value})")));
-        return $"{analyzed} tables analyzed, {views.Count - empty.Count} materialized views filled{(rest.Length > 0 ? $"; still to do: {rest}" : "")}";
+        return $"{analyzed} tables analyzed, {views.Count - empty.Count} materialized views "
+            + $"filled{(rest.Length > 0 ? $"; still to do: {rest}" : "")}";
     }
 
     /// <summary>One view may read another that is not filled yet: those that fail are tried again as long as others succeed.</summary>
-    private static async Task<Dictionary<string, string>> FillAsync(NpgsqlDataSource target, List<string> views, CancellationToken cancellationToken)
+    private static async Task<Dictionary<string, string>> FillAsync(
+        NpgsqlDataSource target, List<string> views, CancellationToken cancellationToken)
     {
         var failed = new Dictionary<string, string>();
         foreach (var view in views)
         {
-            if (await TryAsync(target, $"REFRESH MATERIALIZED VIEW {view}; ANALYZE {view}", cancellationToken).ConfigureAwait(false) is { } why)
+            if (await TryAsync(target, $"REFRESH MATERIALIZED VIEW {view}; ANALYZE {view}", cancellationToken)
+                .ConfigureAwait(false) is { } why)
             {
                 failed[view] = why;
             }

@@ -29,7 +29,8 @@ internal static class TargetTables
         """;
 
     /// <summary>Empties tables in the current transaction.</summary>
-    internal static async Task TruncateAsync(NpgsqlConnection target, IReadOnlyCollection<TableName> tables, CancellationToken cancellationToken)
+    internal static async Task TruncateAsync(
+        NpgsqlConnection target, IReadOnlyCollection<TableName> tables, CancellationToken cancellationToken)
     {
         if (tables.Count == 0)
         {

@@ -34,8 +34,10 @@ internal static class ApplicationSubscriptions
     internal static async Task DisableAsync(
         NpgsqlConnection connection, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
-        const string Workers = $"SELECT EXISTS (SELECT FROM {Disabled} JOIN pg_stat_subscription w ON w.subid = s.oid AND w.pid IS NOT NULL)";
-        var any = await Sql.ExecuteGeneratedAsync(connection, CatalogReader.WithValues(Disable, options), cancellationToken).ConfigureAwait(false);
+        const string Workers =
+            $"SELECT EXISTS (SELECT FROM {Disabled} JOIN pg_stat_subscription w ON w.subid = s.oid AND w.pid IS NOT NULL)";
+        var any = await Sql.ExecuteGeneratedAsync(connection, CatalogReader.WithValues(Disable, options), cancellationToken)
+            .ConfigureAwait(false);
         while (any && await Sql.ScalarAsync<bool>(connection, Workers, cancellationToken).ConfigureAwait(false))
         {
             await Task.Delay(Poll, time, cancellationToken).ConfigureAwait(false);
@@ -43,7 +45,8 @@ internal static class ApplicationSubscriptions
     }
 
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: one is enabled, and that was not accepted.</exception>
-    internal static async Task RequireDisabledAsync(NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken)
+    internal static async Task RequireDisabledAsync(
+        NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var enabled = CatalogReader.WithValues($"SELECT string_agg(s.subname, ', ') FROM {Enabled}", options);
         if (!options.Accept.Contains(SwitchoverRisk.Subscriptions)
@@ -57,7 +60,8 @@ internal static class ApplicationSubscriptions
     /// <summary>Enables those that a move has disabled.</summary>
     internal static async Task EnableAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        const string Enable = $"SELECT concat(string_agg(format('ALTER SUBSCRIPTION %I ENABLE;', name), ''), 'DELETE FROM {Memory}') FROM {Disabled}";
+        const string Enable =
+            $"SELECT concat(string_agg(format('ALTER SUBSCRIPTION %I ENABLE;', name), ''), 'DELETE FROM {Memory}') FROM {Disabled}";
         if (await Sql.HasTableAsync(connection, Memory, cancellationToken).ConfigureAwait(false))
         {
             await Sql.ExecuteGeneratedAsync(connection, Enable, cancellationToken).ConfigureAwait(false);
@@ -68,7 +72,8 @@ internal static class ApplicationSubscriptions
     internal static async Task<List<string>> DescribeAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         var position = Sql.IsSuperuser(connection) ? "', applied up to ' || pg_replication_origin_progress('pg_' || s.oid, false)" : "NULL";
-        var describe = $"SELECT concat('subscription ', name, ' is disabled (slot ', s.subslotname, {position}, ')') FROM {Disabled} ORDER BY 1";
+        var describe =
+            $"SELECT concat('subscription ', name, ' is disabled (slot ', s.subslotname, {position}, ')') FROM {Disabled} ORDER BY 1";
         return await Sql.HasTableAsync(connection, Memory, cancellationToken).ConfigureAwait(false)
             ? await Sql.QueryAsync(connection, describe, row => row.GetString(0), cancellationToken).ConfigureAwait(false)
             : [];

@@ -7,7 +7,8 @@ namespace PgCluster.Switchover;
 /// target is in charge, and the rest is done as far as it can be. What the steps work with is opened when they are run.
 /// </summary>
 internal sealed class DatabaseMove(
-    SwitchoverDefinition definition, SwitchoverLimits limits, Func<CancellationToken, Task<MoveParts>> open, TimeProvider time, string why, string actor)
+    SwitchoverDefinition definition, SwitchoverLimits limits, Func<CancellationToken, Task<MoveParts>> open, TimeProvider time, string why,
+    string actor)
     : Operation(time, limits.GuardLockTimeout, why, actor)
 {
     // How long held writers may wait for a target that is being closed again.
@@ -50,7 +51,8 @@ internal sealed class DatabaseMove(
         () =>
         {
             Plan = Plan with { NeedsCluster = Options.Stop == SwitchoverStop.Pooler };
-            Step("announce", "gather the nodes of the application and begin", [from], limits.HelloWindow + (4 * limits.ResetTimeout) + limits.GuardLockTimeout,
+            Step("announce", "gather the nodes of the application and begin", [from],
+                limits.HelloWindow + (4 * limits.ResetTimeout) + limits.GuardLockTimeout,
                 ct => Nodes.BeginAsync(ct), undo: ("tell them that it is off", CallOffAsync));
             Step("lock", "take the executor's lock and mark the source as in progress", [from], limits.GuardLockTimeout,
                 Observed(ct => Site.LockAsync(ct)), undo: ("mark it as idle", null), atEnd: ct => Site.UnlockAsync(ct));
@@ -89,7 +91,8 @@ internal sealed class DatabaseMove(
 
         if (Options.CopyRoles)
         {
-            WatchedStep("roles", "make the roles that the target's server lacks", to, limits.GuardLockTimeout, ct => Site.BringRolesAsync(ct));
+            WatchedStep(
+                "roles", "make the roles that the target's server lacks", to, limits.GuardLockTimeout, ct => Site.BringRolesAsync(ct));
         }
 
         if (Options.CopySchema)
@@ -99,11 +102,14 @@ internal sealed class DatabaseMove(
 
         if (BringsSettings(Options))
         {
-            WatchedStep("settings", "bring the settings and rights of the database over", to, limits.GuardLockTimeout, ct => Site.BringSettingsAsync(ct));
+            WatchedStep(
+                "settings", "bring the settings and rights of the database over", to, limits.GuardLockTimeout,
+                ct => Site.BringSettingsAsync(ct));
         }
 
         WatchedStep(StepNames.Track, $"keep every change from here on ({definition.Engine})", from, NoHurry, ct => Rows.TrackAsync(ct));
-        WatchedStep("copy", $"copy every row, {Options.Jobs} at a time", to, NoHurry, ct => Rows.CopyAsync(new CopyProgress(Nodes, _progress), ct));
+        WatchedStep(
+            "copy", $"copy every row, {Options.Jobs} at a time", to, NoHurry, ct => Rows.CopyAsync(new CopyProgress(Nodes, _progress), ct));
         if (Options.CopySchema)
         {
             WatchedStep("indexes", "build indexes, constraints and triggers", to, NoHurry, ct => Site.FinishSchemaAsync(ct));
@@ -127,7 +133,9 @@ internal sealed class DatabaseMove(
 
         GuardedStep("prepare", "disable the source's subscriptions, and cancel autovacuum", [from], NoHurry,
             ct => Site.PrepareStopAsync(ct), undo: ("enable them again", ct => Site.UndoPrepareStopAsync(ct)));
-        WatchedStep("catchup", "apply what changed meanwhile", to, NoHurry, ct => Rows.CatchUpAsync(ct), undo: ("let changes flow to the target", FollowAgainAsync));
+        WatchedStep(
+            "catchup", "apply what changed meanwhile", to, NoHurry, ct => Rows.CatchUpAsync(ct),
+            undo: ("let changes flow to the target", FollowAgainAsync));
     }
 
     private void AddSwitchSteps(string from, string to)
@@ -142,14 +150,19 @@ internal sealed class DatabaseMove(
             GuardedStep(StepNames.Stop, "pause the poolers", null, LongestStop, ct => Route!.StopAsync(ct), undo: ("resume them", null));
         }
 
-        GuardedStep(StepNames.Fence, $"lock the tables against every writer{(Options.Stop == SwitchoverStop.Gate ? ", gates first" : "")}", [from], LongestStop,
+        GuardedStep(StepNames.Fence, $"lock the tables against every writer{(Options.Stop == SwitchoverStop.Gate ? ", gates first" : "")}",
+            [from], LongestStop,
             ct => Site.FenceAsync(ct), undo: ("let them go on", ct => Site.UnfenceAsync(ct)));
         FencedStep("drain", "apply the last changes", to, ct => Rows.DrainAsync(ct));
         FencedStep("objects", "copy the last changes of large objects", to, ct => Site.CopyLargeObjectsAsync(ct));
         FencedStep("sequences", "set every sequence to the source's position", to, ct => Site.CopySequencesAsync(ct));
-        FencedStep("turn", Options.WayBack ? "keep from here on what changes on the target" : "end the flow", to, TurnAsync, undo: ("let it flow again", null));
+        FencedStep(
+            "turn", Options.WayBack ? "keep from here on what changes on the target" : "end the flow", to, TurnAsync,
+            undo: ("let it flow again", null));
         FencedStep("open", "let the target take writes", to, ct => Site.OpenTargetAsync(ct), undo: ("", CloseQuicklyAsync));
-        Step(StepNames.Flip, "flip the pointer and refuse writes on the source, in one transaction", [from], LongestStop, Observed(FlipAsync), pointOfNoReturn: true);
+        Step(
+            StepNames.Flip, "flip the pointer and refuse writes on the source, in one transaction", [from], LongestStop,
+            Observed(FlipAsync), pointOfNoReturn: true);
         if (Options.Stop == SwitchoverStop.Pooler)
         {
             Step("repoint", "lead the poolers to the target", null, LongestStop, Flipped(ct => Route!.SwitchAsync(ct)));
@@ -159,18 +172,23 @@ internal sealed class DatabaseMove(
         Step("done", "tell the nodes", [from], wait, Flipped(ct => Nodes.FinishAsync(ct)));
 
         // Sequences and the change log's triggers go one by one, and there may be thousands.
-        Step("seal", "stop the sequences and large objects of the old database", [from], 10 * wait, Flipped(Observed(ct => Site.SealAsync(ct), wait)));
-        Step(StepNames.Back, Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind", [from], 10 * wait,
+        Step(
+            "seal", "stop the sequences and large objects of the old database", [from], 10 * wait,
+            Flipped(Observed(ct => Site.SealAsync(ct), wait)));
+        Step(StepNames.Back, Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind",
+            [from], 10 * wait,
             Flipped(FlowBackAsync));
     }
 
     /// <summary>A step that ends when the nodes call the run off, or when writers are no longer held back.</summary>
     private void GuardedStep(
-        string name, string text, string[]? side, TimeSpan budget, StepAction run, (string Text, StepAction? Run) undo = default, TimeSpan? patience = null) =>
+        string name, string text, string[]? side, TimeSpan budget, StepAction run, (string Text, StepAction? Run) undo = default,
+        TimeSpan? patience = null) =>
         Step(name, text, side, budget, async cancellationToken =>
         {
             Nodes.Report(text, null);
-            using var linked = CancellationTokenSource.CreateLinkedTokenSource([cancellationToken, Nodes.CalledOff, StopLost, Site.FenceLost]);
+            using var linked = CancellationTokenSource.CreateLinkedTokenSource(
+                [cancellationToken, Nodes.CalledOff, StopLost, Site.FenceLost]);
             try
             {
                 linked.Token.ThrowIfCancellationRequested();
@@ -188,8 +206,10 @@ internal sealed class DatabaseMove(
         }, undo.Run is { } action ? (undo.Text!, ct => SwitchoverSession.GuardAsync("A statement", () => action(ct))) : undo);
 
     /// <summary>A guarded step that also ends when the schema changes.</summary>
-    private void WatchedStep(string name, string text, string side, TimeSpan budget, StepAction run, (string, StepAction?) undo = default) =>
-        GuardedStep(name, text, [side], budget, ct => Site.WatchAsync(t => SwitchoverSession.GuardAsync("A statement", () => run(t)), ct), undo);
+    private void WatchedStep(
+        string name, string text, string side, TimeSpan budget, StepAction run, (string, StepAction?) undo = default) =>
+        GuardedStep(
+            name, text, [side], budget, ct => Site.WatchAsync(t => SwitchoverSession.GuardAsync("A statement", () => run(t)), ct), undo);
 
     /// <summary>A guarded step for which writers wait.</summary>
     private void FencedStep(string name, string text, string side, StepAction run, (string, StepAction?) undo = default) =>
@@ -199,7 +219,8 @@ internal sealed class DatabaseMove(
     private StepAction Observed(StepAction run, TimeSpan? patience = null, string status = "") => cancellationToken =>
     {
         _waiting = null;
-        return SwitchoverSession.GuardAsync("A statement", () => Site.WatchLocksAsync(run.Invoke, patience ?? TimeSpan.MaxValue, Report, cancellationToken));
+        return SwitchoverSession.GuardAsync(
+            "A statement", () => Site.WatchLocksAsync(run.Invoke, patience ?? TimeSpan.MaxValue, Report, cancellationToken));
 
         void Report(string? waiting)
         {
@@ -213,7 +234,9 @@ internal sealed class DatabaseMove(
     };
 
     private Task<string> CallOffAsync(CancellationToken cancellationToken) =>
-        Interlocked.Exchange(ref _isCalledOff, true) ? Task.FromResult("they were told before") : Nodes.CancelAsync(_failure, cancellationToken);
+        Interlocked.Exchange(ref _isCalledOff, true)
+            ? Task.FromResult("they were told before")
+            : Nodes.CancelAsync(_failure, cancellationToken);
 
     private Task<string> TurnAsync(CancellationToken cancellationToken)
     {
@@ -245,7 +268,9 @@ internal sealed class DatabaseMove(
         return await Rows.TurnBackAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Only a way back by logical replication needs this step. Otherwise it cleans up, which can wait until a reader has finished.</summary>
+    /// <summary>
+    /// Only a way back by logical replication needs this step. Otherwise it cleans up, which can wait until a reader has finished.
+    /// </summary>
     private async Task<string> FlowBackAsync(CancellationToken cancellationToken)
     {
         var isNeeded = Options.WayBack && definition.Engine == SwitchoverEngine.Logical;
@@ -279,12 +304,14 @@ internal sealed class DatabaseMove(
         : null;
 
     /// <summary>
-    /// What must not be done as long as it is not known that the target is in charge. Poolers that were stopped ask the source themselves, and let their
-    /// clients go on as soon as it answers.
+    /// What must not be done as long as it is not known that the target is in charge. Poolers that were stopped ask the source themselves,
+    /// and let their clients go on as soon as it answers.
     /// </summary>
     private StepAction Flipped(StepAction run) => cancellationToken => _isFlipped
         ? run(cancellationToken)
-        : throw new PgClusterException(Reason.NeedsOperator, "left out: it is not known whether the pointer was flipped; Get-PgSwitchover says so as soon as the source answers");
+        : throw new PgClusterException(
+            Reason.NeedsOperator,
+            "left out: it is not known whether the pointer was flipped; Get-PgSwitchover says so as soon as the source answers");
 
     private async Task<string> FlipAsync(CancellationToken cancellationToken)
     {
@@ -313,8 +340,10 @@ internal sealed class DatabaseMove(
     /// <summary>The default remedies of these reasons are about a cluster's nodes, and a move may have no cluster.</summary>
     private static string? RemedyOf(OperationReport report) => report switch
     {
-        { Outcome: OperationOutcome.NeedsOperator } => "Get-PgSwitchover shows the database in charge, and the report the steps that failed.",
-        { ErrorReason: Reason.StepTimeout } => "Remove what delayed the step, or raise its timeout with -Limit. Then run Start-PgSwitchover again.",
+        { Outcome: OperationOutcome.NeedsOperator } =>
+            "Get-PgSwitchover shows the database in charge, and the report the steps that failed.",
+        { ErrorReason: Reason.StepTimeout } =>
+            "Remove what delayed the step, or raise its timeout with -Limit. Then run Start-PgSwitchover again.",
         { ErrorReason: Reason.PlanStale or Reason.PostgresUnavailable or Reason.BlockedBySessions } =>
             "Correct what the message names, check the state with Get-PgSwitchover, and run Start-PgSwitchover again.",
         _ => null,
@@ -325,8 +354,13 @@ internal sealed class DatabaseMove(
 
     /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
     private string LeftBehind(OperationReport report) =>
-        report.Outcome == OperationOutcome.RolledBack && report.Steps.Any(s => s.Name == StepNames.Track && (s.Succeeded || report.ErrorReason == Reason.SchemaChanged))
-            ? " (" + (definition.Engine == SwitchoverEngine.Logical ? $"slot {RunLinks.Of(_parts!.RunId).Forward} keeps WAL" : "the change log grows") + " on the source "
+        report.Outcome == OperationOutcome.RolledBack
+            && report.Steps.Any(s => s.Name == StepNames.Track && (s.Succeeded || report.ErrorReason == Reason.SchemaChanged))
+            ? " ("
+                + (definition.Engine == SwitchoverEngine.Logical
+                    ? $"slot {RunLinks.Of(_parts!.RunId).Forward} keeps WAL"
+                    : "the change log grows")
+                + " on the source "
                 + "until Start-PgSwitchover goes on or Reset-PgSwitchover removes it)"
             : "";
 

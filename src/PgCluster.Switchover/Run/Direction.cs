@@ -3,7 +3,9 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>The two databases as a run sees them: from its source to its target. A move has two, away and home. Connects when it is asked.</summary>
+/// <summary>
+/// The two databases as a run sees them: from its source to its target. A move has two, away and home. Connects when it is asked.
+/// </summary>
 internal sealed class Direction : IAsyncDisposable
 {
     private static readonly string Version = typeof(Direction).Assembly.GetName().Version!.ToString(3);
@@ -45,16 +47,21 @@ internal sealed class Direction : IAsyncDisposable
     internal Task<SwitchoverFacts> ReadFactsAsync(SwitchoverOptions options, CancellationToken cancellationToken) =>
         FactsReader.ReadAsync(WithUris(options), _limits, Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken);
 
-    internal Task<T> OnSourceAsync<T>(Func<NpgsqlConnection, Task<T>> use) => OnAsync(Databases.Source, $"source {Databases.SourceUri}", use);
+    internal Task<T> OnSourceAsync<T>(Func<NpgsqlConnection, Task<T>> use) =>
+        OnAsync(Databases.Source, $"source {Databases.SourceUri}", use);
 
-    internal Task<T> OnTargetAsync<T>(Func<NpgsqlConnection, Task<T>> use) => OnAsync(Databases.Target, $"target {Databases.TargetUri}", use);
+    internal Task<T> OnTargetAsync<T>(Func<NpgsqlConnection, Task<T>> use) =>
+        OnAsync(Databases.Target, $"target {Databases.TargetUri}", use);
 
-    internal Task<SwitchoverStateRow?> ReadSourceAsync(CancellationToken cancellationToken) => OnSourceAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
+    internal Task<SwitchoverStateRow?> ReadSourceAsync(CancellationToken cancellationToken) =>
+        OnSourceAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
 
-    internal Task<SwitchoverStateRow?> ReadTargetAsync(CancellationToken cancellationToken) => OnTargetAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
+    internal Task<SwitchoverStateRow?> ReadTargetAsync(CancellationToken cancellationToken) =>
+        OnTargetAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
 
     internal async Task<(SwitchoverStateRow Source, SwitchoverStateRow Target)> RequireAsync(CancellationToken cancellationToken) =>
-        (await ReadSourceAsync(cancellationToken).ConfigureAwait(false), await ReadTargetAsync(cancellationToken).ConfigureAwait(false)) is ({ } source, { } target)
+        (await ReadSourceAsync(cancellationToken).ConfigureAwait(false), await ReadTargetAsync(cancellationToken).ConfigureAwait(false))
+            is ({ } source, { } target)
             ? (source.Beside(target), target.Beside(source))
             : throw NotPrepared();
 
@@ -68,9 +75,12 @@ internal sealed class Direction : IAsyncDisposable
         cancellationToken, ("lock", _limits.ExecutorLock)));
 
     internal PgClusterException NotPrepared() => new(
-        Reason.SwitchoverNotReady, $"no switchover was prepared from {Databases.SourceUri} to {Databases.TargetUri}: New-PgSwitchover does that");
+        Reason.SwitchoverNotReady,
+        $"no switchover was prepared from {Databases.SourceUri} to {Databases.TargetUri}: New-PgSwitchover does that");
 
-    /// <summary>The run that began in the source and has not moved it; null when there is none, or the row is of the run that led there.</summary>
+    /// <summary>
+    /// The run that began in the source and has not moved it; null when there is none, or the row is of the run that led there.
+    /// </summary>
     internal SwitchoverDefinition? InterruptedIn(SwitchoverStateRow? source)
     {
         if (source is not { RunId: not null, Pointer: not SwitchoverPointer.UseNextDb }
@@ -80,22 +90,29 @@ internal sealed class Direction : IAsyncDisposable
         }
 
         // Earlier versions wrote the same on both sides: then only the addresses tell.
-        var (from, to, here) = (LibpqUri.ParseForServer(run.Options.SourceUri), LibpqUri.ParseForServer(run.Options.TargetUri), Databases.SourceUri);
-        return run.TargetId is null && to.Database == here.Database && (from.Database != here.Database || to.ToString() == here.ToString()) ? null : run;
+        var (from, to, here) =
+            (LibpqUri.ParseForServer(run.Options.SourceUri), LibpqUri.ParseForServer(run.Options.TargetUri), Databases.SourceUri);
+        return run.TargetId is null && to.Database == here.Database && (from.Database != here.Database || to.ToString() == here.ToString())
+            ? null
+            : run;
     }
 
     internal async Task<bool> LeadsToTargetAsync(SwitchoverDefinition run, CancellationToken cancellationToken) =>
         await ReadTargetAsync(cancellationToken).ConfigureAwait(false) is { } target && (run.TargetId ?? target.DbId) == target.DbId;
 
-    /// <summary>The flows of a run: of the one before when it takes that one's way back or goes on with it, else new ones in their place.</summary>
-    internal async Task<RunLinks> LinksAsync(SwitchoverStateRow source, SwitchoverDefinition definition, CancellationToken cancellationToken)
+    /// <summary>
+    /// The flows of a run: of the one before when it takes that one's way back or goes on with it, else new ones in their place.
+    /// </summary>
+    internal async Task<RunLinks> LinksAsync(
+        SwitchoverStateRow source, SwitchoverDefinition definition, CancellationToken cancellationToken)
     {
         if (definition.Rollback)
         {
             return RunLinks.Of(source.RunId ?? throw NotPrepared(), IsHome, flowing: true);
         }
 
-        if (InterruptedIn(source) is { } before && definition.GoesOnWith(before) && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
+        if (InterruptedIn(source) is { } before && definition.GoesOnWith(before)
+            && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
         {
             return RunLinks.Of(source.RunId!.Value);
         }
@@ -124,7 +141,8 @@ internal sealed class Direction : IAsyncDisposable
         }
     }
 
-    internal IDataEngine NewEngine(SwitchoverEngine kind, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, IFencedSource? fence = null) =>
+    internal IDataEngine NewEngine(
+        SwitchoverEngine kind, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, IFencedSource? fence = null) =>
         kind == SwitchoverEngine.Changelog
             ? new ChangelogEngine(Databases, options, links.RunId, links.Flowing, fence, _time)
             : new LogicalEngine(Databases, catalog, options, links, _time);
@@ -142,7 +160,8 @@ internal sealed class Direction : IAsyncDisposable
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
             var denied = e is PostgresException { SqlState: ['2', '8', ..] or PostgresErrorCodes.InsufficientPrivilege };
-            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {DriverError.Describe(e)}", e);
+            throw new PgClusterException(
+                denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {DriverError.Describe(e)}", e);
         }
     }
 

@@ -7,7 +7,8 @@ internal static class FlipOutcome
 {
     // The cutover's transaction has locked the row. A plain read would miss a commit that is in flight or waits for a standby.
     private const string AfterThatTransaction =
-        "BEGIN; SELECT current_state = 'use_next_db' AND run_id IS NOT DISTINCT FROM @run FROM pgcluster_switchover.state FOR SHARE; ROLLBACK";
+        "BEGIN; SELECT current_state = 'use_next_db' AND run_id IS NOT DISTINCT FROM @run FROM pgcluster_switchover.state FOR SHARE; "
+            + "ROLLBACK";
 
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(200);
@@ -23,7 +24,8 @@ internal static class FlipOutcome
         {
             try
             {
-                var answer = await Sql.QueryAsync(source, AfterThatTransaction, row => row.GetBoolean(0), limit.Token, ("run", runId)).ConfigureAwait(false);
+                var answer = await Sql.QueryAsync(source, AfterThatTransaction, row => row.GetBoolean(0), limit.Token, ("run", runId))
+                    .ConfigureAwait(false);
                 if (answer is [true])
                 {
                     return;
@@ -39,7 +41,8 @@ internal static class FlipOutcome
 
         throw new PgClusterException(
             Reason.NeedsOperator,
-            Invariant($"it is not known whether the cutover was committed: {DriverError.Describe(cause)}, and the source did not say within {Budget.TotalSeconds} s")
+            Invariant($"it is not known whether the cutover was committed: {DriverError.Describe(cause)}, and the source did not say ")
+                + Invariant($"within {Budget.TotalSeconds} s")
                 + " -- Get-PgSwitchover shows the database in charge as soon as the source answers",
             cause);
     }

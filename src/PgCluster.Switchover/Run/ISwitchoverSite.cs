@@ -1,6 +1,8 @@
 namespace PgCluster.Switchover;
 
-/// <summary>The two databases of a run, but for the rows. Each call returns what a report says of it; errors are <see cref="PgClusterException"/>.</summary>
+/// <summary>
+/// The two databases of a run, but for the rows. Each call returns what a report says of it; errors are <see cref="PgClusterException"/>.
+/// </summary>
 internal interface ISwitchoverSite : IAsyncDisposable
 {
     /// <summary>Cancelled when <see cref="FenceAsync"/> no longer keeps anybody from writing.</summary>
@@ -12,11 +14,15 @@ internal interface ISwitchoverSite : IAsyncDisposable
     /// <summary>Marks the source as idle again, unless the pointer was flipped, and gives the lock back.</summary>
     Task<string> UnlockAsync(CancellationToken cancellationToken);
 
-    /// <summary>Runs a long step, and fails with <see cref="Reason.SchemaChanged"/> when the source's schema is no longer the one the run began with.</summary>
+    /// <summary>
+    /// Runs a long step, and fails with <see cref="Reason.SchemaChanged"/> when the source's schema is no longer the one the run began
+    /// with.
+    /// </summary>
     Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken);
 
     /// <inheritdoc cref="LockWaits.WatchAsync"/>
-    Task<string> WatchLocksAsync(Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken);
+    Task<string> WatchLocksAsync(
+        Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken);
 
     /// <summary>Makes the roles that the target's server lacks.</summary>
     Task<string> BringRolesAsync(CancellationToken cancellationToken);
@@ -42,13 +48,17 @@ internal interface ISwitchoverSite : IAsyncDisposable
     /// <summary>Creates the triggers by which the source will refuse writes.</summary>
     Task<string> GuardAsync(CancellationToken cancellationToken);
 
-    /// <summary>The last work before the write stop: disables the source's subscriptions, unseals the target, and cancels autovacuum.</summary>
+    /// <summary>
+    /// The last work before the write stop: disables the source's subscriptions, unseals the target, and cancels autovacuum.
+    /// </summary>
     Task<string> PrepareStopAsync(CancellationToken cancellationToken);
 
     /// <summary>Undo of <see cref="PrepareStopAsync"/>.</summary>
     Task<string> UndoPrepareStopAsync(CancellationToken cancellationToken);
 
-    /// <summary>Compares both sides as they were at one moment, for which writers wait while <paramref name="drain"/> brings the last changes over.</summary>
+    /// <summary>
+    /// Compares both sides as they were at one moment, for which writers wait while <paramref name="drain"/> brings the last changes over.
+    /// </summary>
     /// <param name="drain">Returns when the target has every committed change.</param>
     /// <param name="cancellationToken">Ends it; writers go on.</param>
     Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken);

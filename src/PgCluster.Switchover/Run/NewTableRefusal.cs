@@ -2,16 +2,20 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>Keeps a database that was left from getting new tables, whose writers no trigger would refuse. Only a superuser can make an event trigger.</summary>
+/// <summary>
+/// Keeps a database that was left from getting new tables, whose writers no trigger would refuse. Only a superuser can make an event
+/// trigger.
+/// </summary>
 internal static class NewTableRefusal
 {
     private const string Function = $"{CatalogReader.OwnSchema}.refuse_table";
 
     /// <summary>
-    /// Refuses from the flip on every table that would have been moved. Whoever makes one locks the pointer's row, so weakly that only the flip
-    /// minds: either the flip sees the maker, or the maker waits and sees the flip.
+    /// Refuses from the flip on every table that would have been moved. Whoever makes one locks the pointer's row, so weakly that only the
+    /// flip minds: either the flip sees the maker, or the maker waits and sees the flip.
     /// </summary>
-    internal static Task BeginAsync(NpgsqlConnection connection, SwitchoverOptions options, string message, CancellationToken cancellationToken)
+    internal static Task BeginAsync(
+        NpgsqlConnection connection, SwitchoverOptions options, string message, CancellationToken cancellationToken)
     {
         var body = $"""
             BEGIN
@@ -40,5 +44,7 @@ internal static class NewTableRefusal
 
     /// <summary>Tables can be made again.</summary>
     internal static Task EndAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        !Sql.IsSuperuser(connection) ? Task.CompletedTask : Sql.ExecuteAsync(connection, $"DROP FUNCTION IF EXISTS {Function} CASCADE", cancellationToken);
+        !Sql.IsSuperuser(connection)
+            ? Task.CompletedTask
+            : Sql.ExecuteAsync(connection, $"DROP FUNCTION IF EXISTS {Function} CASCADE", cancellationToken);
 }

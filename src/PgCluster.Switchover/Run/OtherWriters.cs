@@ -3,7 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>Moves what the fence and the engines do not cover: sequences, large objects and the application's subscriptions.</summary>
-internal sealed class OtherWriters(SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, TimeProvider time)
+internal sealed class OtherWriters(
+    SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, TimeProvider time)
 {
     private const int Listed = 8;
 
@@ -19,7 +20,8 @@ internal sealed class OtherWriters(SwitchoverDatabases databases, SwitchoverCata
     /// <summary>Does before the write stop what would take too long in it.</summary>
     internal async Task<string> PrepareAsync(CancellationToken cancellationToken)
     {
-        await Sql.OnAsync(databases.Target, target => Seal.RemoveAsync(target, time, cancellationToken), cancellationToken).ConfigureAwait(false);
+        await Sql.OnAsync(databases.Target, target => Seal.RemoveAsync(target, time, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
         await CopyLargeObjectsAsync(cancellationToken).ConfigureAwait(false);
         return await Sql.OnAsync(databases.Source, async source =>
         {
@@ -34,7 +36,9 @@ internal sealed class OtherWriters(SwitchoverDatabases databases, SwitchoverCata
     {
         await Task.WhenAll(
             Sql.OnAsync(databases.Source, source => ApplicationSubscriptions.EnableAsync(source, cancellationToken), cancellationToken),
-            definition.Rollback ? Sql.OnAsync(databases.Target, target => SealAsync(target, cancellationToken), cancellationToken) : Task.CompletedTask)
+            definition.Rollback
+                ? Sql.OnAsync(databases.Target, target => SealAsync(target, cancellationToken), cancellationToken)
+                : Task.CompletedTask)
             .ConfigureAwait(false);
         return "subscriptions and sequences are as before";
     }
@@ -43,36 +47,45 @@ internal sealed class OtherWriters(SwitchoverDatabases databases, SwitchoverCata
     {
         if (catalog.Sequences.Count > 0)
         {
-            await fence.UseAsync(async source => _copied = await SequenceSync.ReadAsync(source, SequenceNames, cancellationToken).ConfigureAwait(false))
+            await fence.UseAsync(
+                async source => _copied = await SequenceSync.ReadAsync(source, SequenceNames, cancellationToken).ConfigureAwait(false))
                 .ConfigureAwait(false);
-            await Sql.OnAsync(databases.Target, target => SequenceSync.WriteAsync(target, _copied, cancellationToken), cancellationToken).ConfigureAwait(false);
+            await Sql.OnAsync(databases.Target, target => SequenceSync.WriteAsync(target, _copied, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
         }
 
         return $"{catalog.Sequences.Count} sequences";
     }
 
     /// <summary>After the cutover: seals the source, and accounts for what it took until then.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NeedsOperator"/>: it took something that the target cannot get any more.</exception>
-    internal Task<string> FinishAsync(CancellationToken cancellationToken) => Sql.OnAsync(databases.Source, source => Sql.OnAsync(databases.Target, async target =>
-    {
-        await ApplicationSubscriptions.EnableAsync(target, cancellationToken).ConfigureAwait(false);
-        var called = await SealAsync(source, cancellationToken).ConfigureAwait(false);
-        var final = _copied.Count == 0 ? [] : await SequenceSync.ReadAsync(source, SequenceNames, cancellationToken).ConfigureAwait(false);
-        var twice = await SequenceSync.CatchUpAsync(
-            target, _copied, final.Select(p => p with { IsCalled = called.GetValueOrDefault(p.Name, p.IsCalled) }), cancellationToken).ConfigureAwait(false);
-        var late = await _largeObjects.FindLateWritesAsync(source, cancellationToken).ConfigureAwait(false);
-        if (late.Count > 0)
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.NeedsOperator"/>: it took something that the target cannot get any more.
+    /// </exception>
+    internal Task<string> FinishAsync(CancellationToken cancellationToken) =>
+        Sql.OnAsync(databases.Source, source => Sql.OnAsync(databases.Target, async target =>
         {
-            throw new PgClusterException(
-                Reason.NeedsOperator,
-                $"large objects were written to {databases.SourceUri} during the cutover and were not carried: {List(late)} -- copy them by hand");
-        }
+            await ApplicationSubscriptions.EnableAsync(target, cancellationToken).ConfigureAwait(false);
+            var called = await SealAsync(source, cancellationToken).ConfigureAwait(false);
+            var final = _copied.Count == 0
+                ? []
+                : await SequenceSync.ReadAsync(source, SequenceNames, cancellationToken).ConfigureAwait(false);
+            var twice = await SequenceSync.CatchUpAsync(
+                target, _copied, final.Select(p => p with { IsCalled = called.GetValueOrDefault(p.Name, p.IsCalled) }), cancellationToken)
+                .ConfigureAwait(false);
+            var late = await _largeObjects.FindLateWritesAsync(source, cancellationToken).ConfigureAwait(false);
+            if (late.Count > 0)
+            {
+                throw new PgClusterException(
+                    Reason.NeedsOperator,
+                    $"large objects were written to {databases.SourceUri} during the cutover and were not carried: "
+                        + $"{List(late)} -- copy them by hand");
+            }
 
-        var open = SequenceNames.Except(called.Keys).ToList();
-        return $"{called.Count} sequences give out no more values"
-            + (open.Count > 0 ? $"; these still do: {List(open)}" : "")
-            + (twice.Count > 0 ? $"; both databases gave out values during the cutover, which may be the same: {List(twice)}" : "");
-    }, cancellationToken), cancellationToken);
+            var open = SequenceNames.Except(called.Keys).ToList();
+            return $"{called.Count} sequences give out no more values"
+                + (open.Count > 0 ? $"; these still do: {List(open)}" : "")
+                + (twice.Count > 0 ? $"; both databases gave out values during the cutover, which may be the same: {List(twice)}" : "");
+        }, cancellationToken), cancellationToken);
 
     private static string List<T>(List<T> all) => string.Join(", ", all.Take(Listed)) + (all.Count > Listed ? " and more" : "");
 

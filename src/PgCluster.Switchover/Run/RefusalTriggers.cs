@@ -30,14 +30,17 @@ internal static class RefusalTriggers
 
     internal static string MessageFor(LibpqUri next) => $"this database was switched over: the application's database is {next} now";
 
-    /// <summary>The tables and their partitioned parents, as SQL: a statement trigger fires only on the table that the statement names.</summary>
+    /// <summary>
+    /// The tables and their partitioned parents, as SQL: a statement trigger fires only on the table that the statement names.
+    /// </summary>
     internal static async Task<IReadOnlyList<string>> RelationsAsync(
         NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
         string[] leaves = [.. tables.Where(t => t.IsPartition).Select(t => t.Name.Sql)];
         var parents = leaves.Length == 0
             ? []
-            : await Sql.QueryAsync(connection, Parents, row => row.GetString(0), cancellationToken, ("leaves", leaves)).ConfigureAwait(false);
+            : await Sql.QueryAsync(connection, Parents, row => row.GetString(0), cancellationToken, ("leaves", leaves))
+                .ConfigureAwait(false);
         return [.. tables.Select(t => t.Name.Sql), .. parents];
     }
 
@@ -73,7 +76,8 @@ internal static class RefusalTriggers
 
         // From PostgreSQL 16 on a worker applies changes as the table's owner, who may not see the type of its own session.
         var replace = Replace($"SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS {TableName.Literal(body)}");
-        await Sql.ExecuteAsync(connection, string.Join(';', missing.Select(m => m.Create).Prepend(replace)), cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, string.Join(';', missing.Select(m => m.Create).Prepend(replace)), cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>From the commit on, writes are allowed.</summary>
@@ -83,8 +87,10 @@ internal static class RefusalTriggers
     /// <summary>Drops the triggers from the database in charge, one table at a time.</summary>
     internal static async Task RemoveAsync(NpgsqlConnection connection, TimeProvider time, CancellationToken cancellationToken)
     {
-        const string Present = $"SELECT tgrelid::regclass::text FROM pg_trigger WHERE tgname = '{Name}' AND tgfoid = to_regprocedure('{Function}')";
-        foreach (var relation in await Sql.QueryAsync(connection, Present, row => row.GetString(0), cancellationToken).ConfigureAwait(false))
+        const string Present =
+            $"SELECT tgrelid::regclass::text FROM pg_trigger WHERE tgname = '{Name}' AND tgfoid = to_regprocedure('{Function}')";
+        foreach (var relation in await Sql.QueryAsync(connection, Present, row => row.GetString(0), cancellationToken)
+            .ConfigureAwait(false))
         {
             var drop = $"SET LOCAL synchronous_commit = off; DROP TRIGGER IF EXISTS {Name} ON {relation}";
             await TableLocks.RunAsync(connection, relation, drop, time, cancellationToken).ConfigureAwait(false);
@@ -93,7 +99,8 @@ internal static class RefusalTriggers
         await Sql.ExecuteAsync(connection, $"DROP FUNCTION IF EXISTS {Function}", cancellationToken).ConfigureAwait(false);
     }
 
-    private static string Replace(string definition) => $"CREATE OR REPLACE FUNCTION {Function} RETURNS trigger LANGUAGE plpgsql {definition}";
+    private static string Replace(string definition) =>
+        $"CREATE OR REPLACE FUNCTION {Function} RETURNS trigger LANGUAGE plpgsql {definition}";
 
     private static Task<List<(string Relation, string Create)>> MissingAsync(
         NpgsqlConnection connection, IReadOnlyList<string> relations, CancellationToken cancellationToken) => Sql.QueryAsync(

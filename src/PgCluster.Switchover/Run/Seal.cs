@@ -67,7 +67,9 @@ internal static class Seal
             ? Sql.ExecuteGeneratedAsync(connection, Revoke, cancellationToken)
             : Task.CompletedTask;
 
-    /// <summary>Seals the sequences that the role owns. Returns for each sealed one, by its SQL name, whether it had given out a value.</summary>
+    /// <summary>
+    /// Seals the sequences that the role owns. Returns for each sealed one, by its SQL name, whether it had given out a value.
+    /// </summary>
     internal static async Task<Dictionary<string, bool>> SequencesAsync(
         NpgsqlConnection connection, IReadOnlyList<TableName> sequences, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -78,7 +80,8 @@ internal static class Seal
 
         await Sql.ExecuteAsync(
             connection,
-            $"CREATE TABLE IF NOT EXISTS {Sequences} (name text PRIMARY KEY, start bigint, minimum bigint, maximum bigint, cycle boolean, called boolean)",
+            $"CREATE TABLE IF NOT EXISTS {Sequences} (name text PRIMARY KEY, start bigint, minimum bigint, maximum bigint, cycle boolean, "
+                + $"called boolean)",
             cancellationToken).ConfigureAwait(false);
         await ForEachBatchAsync(connection, SealSequences, sequences.Select(s => s.Sql), time, cancellationToken).ConfigureAwait(false);
         return await ReadAsync(connection, cancellationToken).ConfigureAwait(false);
@@ -100,7 +103,8 @@ internal static class Seal
     }
 
     private static async Task<Dictionary<string, bool>> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        (await Sql.QueryAsync(connection, $"SELECT name, called FROM {Sequences}", row => (row.GetString(0), row.GetBoolean(1)), cancellationToken)
+        (await Sql.QueryAsync(
+            connection, $"SELECT name, called FROM {Sequences}", row => (row.GetString(0), row.GetBoolean(1)), cancellationToken)
             .ConfigureAwait(false)).ToDictionary();
 
     private static async Task ForEachBatchAsync(

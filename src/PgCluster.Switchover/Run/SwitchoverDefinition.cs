@@ -2,7 +2,9 @@ using System.Text.Json;
 
 namespace PgCluster.Switchover;
 
-/// <summary>What both databases remember of a switchover, so that another process can show it, go on with it or take the way back. Never a secret.</summary>
+/// <summary>
+/// What both databases remember of a switchover, so that another process can show it, go on with it or take the way back. Never a secret.
+/// </summary>
 /// <param name="Options">What was asked for; the URIs without passwords.</param>
 /// <param name="Engine">The engine of the last run; Auto before the first.</param>
 /// <param name="Rollback">True when the last run was a rollback.</param>

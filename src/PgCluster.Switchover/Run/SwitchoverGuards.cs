@@ -4,7 +4,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Guards as SQL: each takes its locks, checks and fails inside one statement of one round trip, by RAISE, which no server setting turns off.
+/// Guards as SQL: each takes its locks, checks and fails inside one statement of one round trip, by RAISE, which no server setting turns
+/// off.
 /// </summary>
 internal sealed class SwitchoverGuards
 {
@@ -73,9 +74,9 @@ internal sealed class SwitchoverGuards
     }
 
     /// <summary>
-    /// What a guard's failure means: <see cref="Reason.LockHeld"/> for a migration or another executor, <see cref="Reason.StaleDatabase"/> or
-    /// <see cref="Reason.SwitchoverNotReady"/> for the state, <see cref="Reason.BlockedBySessions"/> for a lock that did not come in time (55P03),
-    /// <see cref="Reason.InvalidConfiguration"/> for a database without the objects; null when it is another error.
+    /// What a guard's failure means: <see cref="Reason.LockHeld"/> for a migration or another executor, <see cref="Reason.StaleDatabase"/>
+    /// or <see cref="Reason.SwitchoverNotReady"/> for the state, <see cref="Reason.BlockedBySessions"/> for a lock that did not come in
+    /// time (55P03), <see cref="Reason.InvalidConfiguration"/> for a database without the objects; null when it is another error.
     /// </summary>
     public static PgClusterException? Explain(PostgresException exception) => exception.SqlState switch
     {
@@ -83,14 +84,17 @@ internal sealed class SwitchoverGuards
         WrongState => new(Reason.SwitchoverNotReady, $"The switchover cannot go on: {exception.MessageText}.", exception),
         Stale => new(Reason.StaleDatabase, $"The switchover cannot go on: {exception.MessageText}.", exception),
         SwitchoverSql.LockNotAvailable => new(
-            Reason.BlockedBySessions, "The switchover cannot go on: connections in use did not finish within the lock timeout; nothing changed.", exception),
+            Reason.BlockedBySessions,
+            "The switchover cannot go on: connections in use did not finish within the lock timeout; nothing changed.", exception),
         SwitchoverSql.UndefinedTable => new(
-            Reason.InvalidConfiguration, $"The database has no schema {SwitchoverSql.Schema}: no switchover was prepared in it.", exception),
+            Reason.InvalidConfiguration, $"The database has no schema {SwitchoverSql.Schema}: no switchover was prepared in it.",
+            exception),
         _ => null,
     };
 
-    private static string Block(TimeSpan lockTimeout, TimeSpan idleTimeout, bool isLocal, params ReadOnlySpan<string> checks) => string.Create(
-        CultureInfo.InvariantCulture,
+    private static string Block(TimeSpan lockTimeout, TimeSpan idleTimeout, bool isLocal, params ReadOnlySpan<string> checks) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
         $"""
         do $guard$
         declare found text;
@@ -121,10 +125,14 @@ internal sealed class SwitchoverGuards
 /// <summary>What has to hold before a step of a switchover may touch anything.</summary>
 internal enum SwitchoverGuard
 {
-    /// <summary>For a transaction on the current database during a run: nobody migrates or executes elsewhere, the state is in_progress.</summary>
+    /// <summary>
+    /// For a transaction on the current database during a run: nobody migrates or executes elsewhere, the state is in_progress.
+    /// </summary>
     InProgress = 0,
 
-    /// <summary>Stops the world, after <see cref="InProgress"/>: waits for the application's connections, then looks at the state again.</summary>
+    /// <summary>
+    /// Stops the world, after <see cref="InProgress"/>: waits for the application's connections, then looks at the state again.
+    /// </summary>
     StopTheWorld,
 
     /// <summary>For a session that begins to execute: nobody migrates or executes, the state is not use_next_db.</summary>

@@ -3,8 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// The two databases of a run. One session on the source holds the executor's lock from beginning to end, and fences and flips as well: when it is lost, the
-/// run cannot flip any more, and the server has let the writers go on.
+/// The two databases of a run. One session on the source holds the executor's lock from beginning to end, and fences and flips as well:
+/// when it is lost, the run cannot flip any more, and the server has let the writers go on.
 /// </summary>
 /// <param name="databases">Source and target; in a rollback they have changed places.</param>
 /// <param name="catalog">The source's.</param>
@@ -12,7 +12,8 @@ namespace PgCluster.Switchover;
 /// <param name="limits">Time limits and lock numbers.</param>
 /// <param name="runId">The run.</param>
 internal sealed class SwitchoverSite(
-    SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, SwitchoverLimits limits, Guid runId, TimeProvider time) : ISwitchoverSite, IFencedSource
+    SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, SwitchoverLimits limits, Guid runId,
+    TimeProvider time) : ISwitchoverSite, IFencedSource
 {
     private const string SchemaBefore = $"{CatalogReader.OwnSchema}.schema_before";
 
@@ -36,11 +37,13 @@ internal sealed class SwitchoverSite(
     {
         _session = await databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await new SwitchoverGuards(limits).HoldAsync(_session, SwitchoverGuard.Session, cancellationToken).ConfigureAwait(false);
-        await SwitchoverObjects.MoveAsync(_session, SwitchoverPointer.Idle, SwitchoverPointer.InProgress, cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.MoveAsync(_session, SwitchoverPointer.Idle, SwitchoverPointer.InProgress, cancellationToken)
+            .ConfigureAwait(false);
         await SwitchoverObjects.DefineAsync(_session, runId, definition.ToJson(), cancellationToken).ConfigureAwait(false);
         if (!definition.Rollback)
         {
-            if (await SchemaOutline.SinceKeptAsync(_session, catalog.Outline, cancellationToken).ConfigureAwait(false) is { NeedsReset: true } changes)
+            if (await SchemaOutline.SinceKeptAsync(_session, catalog.Outline, cancellationToken)
+                .ConfigureAwait(false) is { NeedsReset: true } changes)
             {
                 throw changes.ToError();
             }
@@ -48,7 +51,8 @@ internal sealed class SwitchoverSite(
             await SchemaOutline.KeepAsync(_session, runId, catalog.Outline, cancellationToken).ConfigureAwait(false);
         }
 
-        await NewTableRefusal.BeginAsync(_session, Options, RefusalTriggers.MessageFor(databases.TargetUri), cancellationToken).ConfigureAwait(false);
+        await NewTableRefusal.BeginAsync(_session, Options, RefusalTriggers.MessageFor(databases.TargetUri), cancellationToken)
+            .ConfigureAwait(false);
         await ApplicationSubscriptions.EnableAsync(_session, cancellationToken).ConfigureAwait(false);
         await _opening.MuteAsync(cancellationToken).ConfigureAwait(false);
         _relations = await RefusalTriggers.RelationsAsync(_session, catalog.Tables, cancellationToken).ConfigureAwait(false);
@@ -65,7 +69,9 @@ internal sealed class SwitchoverSite(
         _session = null;
         try
         {
-            var idle = $"UPDATE pgcluster_switchover.state SET current_state = 'idle', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = '{runId}'";
+            var idle =
+                $"UPDATE pgcluster_switchover.state SET current_state = 'idle', changed_at = clock_timestamp() WHERE current_state = "
+                    + $"'in_progress' AND run_id = '{runId}'";
             if (await Sql.ExecuteAsync(session, idle, cancellationToken).ConfigureAwait(false) != 1)
             {
                 return "the target is in charge";
@@ -81,7 +87,8 @@ internal sealed class SwitchoverSite(
         finally
         {
             // At once: a session that is closed lets go a moment later, and the next run may be there before.
-            await ((Task)Sql.ExecuteAsync(session, "SELECT pg_advisory_unlock_all()", cancellationToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)Sql.ExecuteAsync(session, "SELECT pg_advisory_unlock_all()", cancellationToken))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
             // Closed for good: a pooled one would keep the guard's time limits.
             databases.Source.Clear();
@@ -96,11 +103,14 @@ internal sealed class SwitchoverSite(
         Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken) =>
         new LockWaits(databases, time).WatchAsync(work, patience, report, cancellationToken);
 
-    public Task<string> BringRolesAsync(CancellationToken cancellationToken) => RoleTransfer.BringAsync(databases.Source, databases.Target, trial: false, cancellationToken);
+    public Task<string> BringRolesAsync(CancellationToken cancellationToken) =>
+        RoleTransfer.BringAsync(databases.Source, databases.Target, trial: false, cancellationToken);
 
-    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, Options, cancellationToken);
+    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) =>
+        DatabaseSettings.BringAsync(databases, Options, cancellationToken);
 
-    public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
+    public Task<string> AnalyzeAsync(CancellationToken cancellationToken) =>
+        TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
 
     public async Task<string> BringSchemaAsync(CancellationToken cancellationToken)
     {
@@ -115,10 +125,12 @@ internal sealed class SwitchoverSite(
     /// <summary>Empties the target of what the run brought over: the schema, or the rows when the schema was there before.</summary>
     public async Task ClearTargetAsync(CancellationToken cancellationToken)
     {
-        var broughtSchema = await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null;
+        var broughtSchema = await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken)
+            .ConfigureAwait(false) is not null;
         if (broughtSchema)
         {
-            var before = await Sql.ListAsync(databases.Target, $"SELECT object FROM {SchemaBefore}", cancellationToken).ConfigureAwait(false);
+            var before = await Sql.ListAsync(databases.Target, $"SELECT object FROM {SchemaBefore}", cancellationToken)
+                .ConfigureAwait(false);
             using (var schema = new SchemaTransfer(databases, Options, new SchemaInventory(before), time))
             {
                 await schema.UndoAsync(cancellationToken).ConfigureAwait(false);
@@ -133,8 +145,11 @@ internal sealed class SwitchoverSite(
         await using var guard = target.ConfigureAwait(false);
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
         var filled = there.Tables.Where(t => ours.Contains(t.Name)).ToLookup(t => t.OfExtension);
-        await TargetTables.TruncateAsync(target, broughtSchema ? [] : [.. filled[false].Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, [.. filled[true].Select(t => $"DELETE FROM ONLY {t.Name.Sql} {t.UsersRows}"), "COMMIT"], cancellationToken).ConfigureAwait(false);
+        await TargetTables.TruncateAsync(target, broughtSchema ? [] : [.. filled[false].Select(t => t.Name)], cancellationToken)
+            .ConfigureAwait(false);
+        await Sql.ExecuteAsync(
+            target, [.. filled[true].Select(t => $"DELETE FROM ONLY {t.Name.Sql} {t.UsersRows}"), "COMMIT"], cancellationToken)
+            .ConfigureAwait(false);
         await LargeObjectSync.RemoveAsync(target, cancellationToken).ConfigureAwait(false);
     }
 
@@ -145,14 +160,16 @@ internal sealed class SwitchoverSite(
         return said;
     }
 
-    public Task<string> CompareAsync(CancellationToken cancellationToken) => new DatabaseComparison(databases, Options).RequireEqualAsync(cancellationToken);
+    public Task<string> CompareAsync(CancellationToken cancellationToken) =>
+        new DatabaseComparison(databases, Options).RequireEqualAsync(cancellationToken);
 
     public Task<string> CopyLargeObjectsAsync(CancellationToken cancellationToken) => _others.CopyLargeObjectsAsync(cancellationToken);
 
     public async Task<string> GuardAsync(CancellationToken cancellationToken)
     {
         // Only now does the target show who can read all of its tables.
-        await Sql.OnAsync(databases.Target, target => SwitchoverObjects.ShareAsync(target, cancellationToken), cancellationToken).ConfigureAwait(false);
+        await Sql.OnAsync(databases.Target, target => SwitchoverObjects.ShareAsync(target, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
         await RefusalTriggers.InstallAsync(Session, _relations, time, cancellationToken).ConfigureAwait(false);
         return $"{_relations.Count} tables have the trigger {RefusalTriggers.Name}";
     }
@@ -172,7 +189,8 @@ internal sealed class SwitchoverSite(
 
     public async Task<string> FenceAsync(CancellationToken cancellationToken)
     {
-        _fence = await WriteFence.AcquireAsync(Session, databases.Source, _relations, limits, time, cancellationToken).ConfigureAwait(false);
+        _fence = await WriteFence.AcquireAsync(Session, databases.Source, _relations, limits, time, cancellationToken)
+            .ConfigureAwait(false);
         return $"{catalog.Tables.Count} tables locked";
     }
 
@@ -200,7 +218,8 @@ internal sealed class SwitchoverSite(
         var (fence, isSent, warning) = (Fence, false, (string?)null);
         try
         {
-            await fence.FlipAsync(runId, RefusalTriggers.MessageFor(databases.TargetUri), LastAsync, cancellationToken).ConfigureAwait(false);
+            await fence.FlipAsync(runId, RefusalTriggers.MessageFor(databases.TargetUri), LastAsync, cancellationToken)
+                .ConfigureAwait(false);
             isSent = true;
             warning = await fence.CommitAsync(cancellationToken).ConfigureAwait(false);
         }
@@ -211,7 +230,8 @@ internal sealed class SwitchoverSite(
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {
             await fence.DisposeAsync().ConfigureAwait(false);
-            await (isSent ? FlipOutcome.RequireFlippedAsync(databases.Source, runId, e, time) : throw FlipOutcome.NotFlipped(e)).ConfigureAwait(false);
+            await (isSent ? FlipOutcome.RequireFlippedAsync(databases.Source, runId, e, time) : throw FlipOutcome.NotFlipped(e))
+                .ConfigureAwait(false);
         }
 
         _fence = null;
@@ -222,7 +242,8 @@ internal sealed class SwitchoverSite(
         {
             await _watch.RequireUnchangedAsync(source, cancellationToken).ConfigureAwait(false);
             await ApplicationSubscriptions.RequireDisabledAsync(source, Options, cancellationToken).ConfigureAwait(false);
-            await (Options.WayBack ? ReplicaTriggers.MuteAsync(source, Options, cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
+            await (Options.WayBack ? ReplicaTriggers.MuteAsync(source, Options, cancellationToken) : Task.CompletedTask)
+                .ConfigureAwait(false);
         }
     }
 
@@ -241,7 +262,8 @@ internal sealed class SwitchoverSite(
         var before = await _schema.LookAsync(cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(
             databases.Target,
-            $"DROP TABLE IF EXISTS {SchemaBefore}; CREATE TABLE {SchemaBefore} (object text NOT NULL); INSERT INTO {SchemaBefore} SELECT unnest(@objects)",
+            $"DROP TABLE IF EXISTS {SchemaBefore}; CREATE TABLE {SchemaBefore} (object text NOT NULL); "
+                + $"INSERT INTO {SchemaBefore} SELECT unnest(@objects)",
             cancellationToken, ("objects", before.Objects.ToArray())).ConfigureAwait(false);
         return await _schema.PreDataAsync(cancellationToken).ConfigureAwait(false);
     }

@@ -2,7 +2,9 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>Lets the target of a run take writes just before the cutover, and takes that back. It waits for no reader of the target.</summary>
+/// <summary>
+/// Lets the target of a run take writes just before the cutover, and takes that back. It waits for no reader of the target.
+/// </summary>
 internal sealed class TargetOpening(SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, Guid runId)
 {
     // Waits for a transaction of this class whose answer was lost.
@@ -14,13 +16,15 @@ internal sealed class TargetOpening(SwitchoverDatabases databases, SwitchoverCat
     private SwitchoverStateRow? _left;
 
     /// <summary>Mutes the triggers that would act on carried rows or on the run's DDL.</summary>
-    internal Task MuteAsync(CancellationToken cancellationToken) => Sql.OnAsync(databases.Target, target => MuteAsync(target, cancellationToken), cancellationToken);
+    internal Task MuteAsync(CancellationToken cancellationToken) =>
+        Sql.OnAsync(databases.Target, target => MuteAsync(target, cancellationToken), cancellationToken);
 
     internal Task<string> OpenAsync(CancellationToken cancellationToken) => Sql.OnAsync(databases.Target, async target =>
     {
         _isTried = true;
         await Sql.ExecuteAsync(target, Begin, cancellationToken).ConfigureAwait(false);
-        if (await SwitchoverObjects.ReadAsync(target, cancellationToken).ConfigureAwait(false) is { } left && (left.WasLeft || definition.Rollback))
+        if (await SwitchoverObjects.ReadAsync(target, cancellationToken).ConfigureAwait(false) is { } left
+            && (left.WasLeft || definition.Rollback))
         {
             // An interrupted rollback may have opened it already.
             _left = left;
@@ -29,7 +33,8 @@ internal sealed class TargetOpening(SwitchoverDatabases databases, SwitchoverCat
             await SwitchoverObjects.MoveAsync(target, left.Pointer, SwitchoverPointer.Idle, cancellationToken).ConfigureAwait(false);
         }
 
-        await SwitchoverObjects.DefineAsync(target, runId, (definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(target, runId, (definition with { Arrived = true }).ToJson(), cancellationToken)
+            .ConfigureAwait(false);
         await ReplicaTriggers.RestoreAsync(target, cancellationToken).ConfigureAwait(false);
         await EventTriggers.RestoreAsync(target, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
@@ -37,27 +42,30 @@ internal sealed class TargetOpening(SwitchoverDatabases databases, SwitchoverCat
     }, cancellationToken);
 
     /// <summary>Can be repeated.</summary>
-    internal Task<string> CloseAsync(CancellationToken cancellationToken) => !_isTried ? Task.FromResult("the target is as it was") : Sql.OnAsync(
-        databases.Target,
-        async target =>
-        {
-            await Sql.ExecuteAsync(target, Begin, cancellationToken).ConfigureAwait(false);
-            await MuteAsync(target, cancellationToken).ConfigureAwait(false);
-            if (_left is { } left && await SwitchoverObjects.ReadAsync(target, cancellationToken).ConfigureAwait(false) is { WasLeft: false })
+    internal Task<string> CloseAsync(CancellationToken cancellationToken) =>
+        !_isTried ? Task.FromResult("the target is as it was") : Sql.OnAsync(
+            databases.Target,
+            async target =>
             {
-                var message = RefusalTriggers.MessageFor(databases.SourceUri);
-                var relations = await RefusalTriggers.RelationsAsync(target, catalog.Tables, cancellationToken).ConfigureAwait(false);
-                await NewTableRefusal.BeginAsync(target, definition.Options, message, cancellationToken).ConfigureAwait(false);
-                await RefusalTriggers.RefuseAsync(target, relations, message, cancellationToken).ConfigureAwait(false);
-                await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.Idle, SwitchoverPointer.UseNextDb, cancellationToken).ConfigureAwait(false);
-                await SwitchoverObjects.DefineAsync(target, runId, left.Definition, cancellationToken).ConfigureAwait(false);
-            }
+                await Sql.ExecuteAsync(target, Begin, cancellationToken).ConfigureAwait(false);
+                await MuteAsync(target, cancellationToken).ConfigureAwait(false);
+                if (_left is { } left
+                    && await SwitchoverObjects.ReadAsync(target, cancellationToken).ConfigureAwait(false) is { WasLeft: false })
+                {
+                    var message = RefusalTriggers.MessageFor(databases.SourceUri);
+                    var relations = await RefusalTriggers.RelationsAsync(target, catalog.Tables, cancellationToken).ConfigureAwait(false);
+                    await NewTableRefusal.BeginAsync(target, definition.Options, message, cancellationToken).ConfigureAwait(false);
+                    await RefusalTriggers.RefuseAsync(target, relations, message, cancellationToken).ConfigureAwait(false);
+                    await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.Idle, SwitchoverPointer.UseNextDb, cancellationToken)
+                        .ConfigureAwait(false);
+                    await SwitchoverObjects.DefineAsync(target, runId, left.Definition, cancellationToken).ConfigureAwait(false);
+                }
 
-            await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
-            _isTried = false;
-            return _left is null ? "nobody was sent there" : "it refuses writes again";
-        },
-        cancellationToken);
+                await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+                _isTried = false;
+                return _left is null ? "nobody was sent there" : "it refuses writes again";
+            },
+            cancellationToken);
 
     private async Task<int> MuteAsync(NpgsqlConnection target, CancellationToken cancellationToken)
     {

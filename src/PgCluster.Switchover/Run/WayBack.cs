@@ -8,7 +8,8 @@ internal static class WayBack
     /// <summary>Oids of the tables whose changes are kept, by either engine; none when the way back has ended.</summary>
     /// <param name="connection">To the database in charge.</param>
     /// <param name="runId">The run that led there.</param>
-    public static async Task<IReadOnlySet<uint>> ReadTablesAsync(NpgsqlConnection connection, Guid runId, CancellationToken cancellationToken)
+    public static async Task<IReadOnlySet<uint>> ReadTablesAsync(
+        NpgsqlConnection connection, Guid runId, CancellationToken cancellationToken)
     {
         var links = RunLinks.Of(runId);
         return (await Sql.QueryAsync(
@@ -22,7 +23,9 @@ internal static class WayBack
             cancellationToken).ConfigureAwait(false)).ToHashSet();
     }
 
-    /// <summary>Whether the subscription of the way back works. A worker that fails is only a warning: it may succeed at its next start.</summary>
+    /// <summary>
+    /// Whether the subscription of the way back works. A worker that fails is only a warning: it may succeed at its next start.
+    /// </summary>
     internal static async Task<PreflightCheck> CheckFlowAsync(Direction way, Guid runId, CancellationToken cancellationToken)
     {
         const string Name = "WayBackFlow";
@@ -44,10 +47,13 @@ internal static class WayBack
         }
 
         var problem = await way.OnTargetAsync(
-            c => Sql.ScalarAsync(c, c.PostgreSqlVersion.Major >= 15 ? $"{disabled} UNION ALL {failing}" : disabled, cancellationToken)).ConfigureAwait(false);
+            c => Sql.ScalarAsync(c, c.PostgreSqlVersion.Major >= 15 ? $"{disabled} UNION ALL {failing}" : disabled, cancellationToken))
+            .ConfigureAwait(false);
         return problem is null
             ? new(Name, CheckStatus.Passed, "nothing holds it up")
-            : new(Name, CheckStatus.Warning, $"the way back stands still: subscription {link} {problem}", $"the server's log of {way.Databases.TargetUri} says why");
+            : new(
+                Name, CheckStatus.Warning, $"the way back stands still: subscription {link} {problem}",
+                $"the server's log of {way.Databases.TargetUri} says why");
     }
 
     /// <summary>Whether the database that was left can still hold what the one in charge has.</summary>

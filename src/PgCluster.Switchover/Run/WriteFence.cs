@@ -3,8 +3,9 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Keeps everybody from writing the tables of a database, whatever route and role they come by. First by locks, in one transaction that the server ends
-/// by itself when its owner dies or hangs; then, when that transaction flips the pointer, for good by <see cref="RefusalTriggers"/>.
+/// Keeps everybody from writing the tables of a database, whatever route and role they come by. First by locks, in one transaction that the
+/// server ends by itself when its owner dies or hangs; then, when that transaction flips the pointer, for good by
+/// <see cref="RefusalTriggers"/>.
 /// </summary>
 internal sealed class WriteFence : IFencedSource, IAsyncDisposable
 {
@@ -33,7 +34,9 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
     /// <param name="connection">The session that holds the executor's lock, outside a transaction; stays the caller's.</param>
     /// <param name="database">The same database, for cancelling autovacuum.</param>
     /// <param name="relations">The tables and their partitioned parents.</param>
-    /// <param name="limits">How long to wait for writers, and how long the server lets the transaction idle before it ends it and lets them go on.</param>
+    /// <param name="limits">
+    /// How long to wait for writers, and how long the server lets the transaction idle before it ends it and lets them go on.
+    /// </param>
     /// <param name="cancellationToken">Ends the wait; nothing stays locked.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.BlockedBySessions"/>: somebody kept writing; and what <see cref="SwitchoverGuards.Explain"/> has.
@@ -60,7 +63,9 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         }
     }
 
-    /// <summary>Makes the refusal permanent and flips the pointer, in the fence's transaction. Nothing is decided before <see cref="CommitAsync"/>.</summary>
+    /// <summary>
+    /// Makes the refusal permanent and flips the pointer, in the fence's transaction. Nothing is decided before <see cref="CommitAsync"/>.
+    /// </summary>
     /// <param name="runId">The run; the pointer flips only for it.</param>
     /// <param name="message">What a refused writer is told.</param>
     /// <param name="last">Runs last in the transaction; throws when the pointer must not be flipped.</param>
@@ -70,24 +75,31 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         await StandStillAsync().ConfigureAwait(false);
         await EventTriggers.MuteAsync(_connection, cancellationToken).ConfigureAwait(false);
         await RefusalTriggers.RefuseAsync(_connection, _relations, message, cancellationToken).ConfigureAwait(false);
-        if (await Sql.ScalarAsync(_connection, "SELECT 1 FROM pgcluster_switchover.state FOR UPDATE SKIP LOCKED", cancellationToken).ConfigureAwait(false) is null)
+        if (await Sql.ScalarAsync(_connection, "SELECT 1 FROM pgcluster_switchover.state FOR UPDATE SKIP LOCKED", cancellationToken)
+            .ConfigureAwait(false) is null)
         {
             // The last look can often name the session.
             await last(_connection).ConfigureAwait(false);
             throw new PgClusterException(
-                Reason.SchemaChanged, "a table is being made on the source, and would stay behind -- start again when that transaction has ended");
+                Reason.SchemaChanged,
+                "a table is being made on the source, and would stay behind -- start again when that transaction has ended");
         }
 
-        var flip = $"UPDATE pgcluster_switchover.state SET current_state = 'use_next_db', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = '{runId}'";
+        var flip =
+            $"UPDATE pgcluster_switchover.state SET current_state = 'use_next_db', changed_at = clock_timestamp() WHERE current_state = "
+                + $"'in_progress' AND run_id = '{runId}'";
         if (await Sql.ExecuteAsync(_connection, flip, cancellationToken).ConfigureAwait(false) != 1)
         {
-            throw new PgClusterException(Reason.PlanStale, "the source's pointer is no longer in progress for this run: it was reset meanwhile");
+            throw new PgClusterException(
+                Reason.PlanStale, "the source's pointer is no longer in progress for this run: it was reset meanwhile");
         }
 
         await last(_connection).ConfigureAwait(false);
     }
 
-    /// <summary>The point of no return. Returns the server's warning when the commit's wait for a synchronous standby was cancelled.</summary>
+    /// <summary>
+    /// The point of no return. Returns the server's warning when the commit's wait for a synchronous standby was cancelled.
+    /// </summary>
     public async Task<string?> CommitAsync(CancellationToken cancellationToken)
     {
         string? warning = null;
@@ -131,12 +143,16 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         }
     }
 
-    /// <summary>The server ends a session that says nothing in its transaction, for its owner may be dead: an owner that works elsewhere says that it lives.</summary>
+    /// <summary>
+    /// The server ends a session that says nothing in its transaction, for its owner may be dead: an owner that works elsewhere says that
+    /// it lives.
+    /// </summary>
     private async Task StayAliveAsync()
     {
         while (!_over.IsCancellationRequested && !_lost.IsCancellationRequested)
         {
-            await Task.Delay(_limits.IdleInTransactionTimeout / 3, _time, _over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(_limits.IdleInTransactionTimeout / 3, _time, _over.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await UseAsync(async _ =>
             {
                 if (!_over.IsCancellationRequested && !await TryAsync("SELECT").ConfigureAwait(false))
@@ -188,7 +204,8 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
             {
                 // Gives back what it had got, so that writers who wait for it finish.
                 await Sql.ExecuteAsync(_connection, "ROLLBACK TO SAVEPOINT fence", cancellationToken).ConfigureAwait(false);
-                await Sql.OnAsync(database, other => TableLocks.CancelAutovacuumAsync(other, _relations, cancellationToken), cancellationToken)
+                await Sql.OnAsync(
+                    database, other => TableLocks.CancelAutovacuumAsync(other, _relations, cancellationToken), cancellationToken)
                     .ConfigureAwait(false);
             }
             catch (PostgresException e) when (TableLocks.IsBlocked(e))
@@ -205,8 +222,8 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
 internal interface IFencedSource
 {
     /// <summary>
-    /// Lets the session be used within its transaction. It is the one that can read the tables while a TRUNCATE waits for them, for which every other session
-    /// would have to queue.
+    /// Lets the session be used within its transaction. It is the one that can read the tables while a TRUNCATE waits for them, for which
+    /// every other session would have to queue.
     /// </summary>
     /// <param name="use">What to do with it; leaves the transaction open.</param>
     /// <exception cref="InvalidOperationException">The tables are not locked.</exception>

@@ -125,18 +125,22 @@ internal static class CatalogReader
     /// <summary>Reads it in one consistent look.</summary>
     /// <param name="source">Either database.</param>
     /// <param name="options">What is moved.</param>
-    public static Task<SwitchoverCatalog> ReadAsync(NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken) =>
+    public static Task<SwitchoverCatalog> ReadAsync(
+        NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken) =>
         TableLocks.RepeatAsync(() => ReadOnceAsync(source, options, cancellationToken));
 
-    private static async Task<SwitchoverCatalog> ReadOnceAsync(NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken)
+    private static async Task<SwitchoverCatalog> ReadOnceAsync(
+        NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var connectionGuard = connection.ConfigureAwait(false);
-        var transaction = await connection.BeginTransactionAsync(System.Data.IsolationLevel.RepeatableRead, cancellationToken).ConfigureAwait(false);
+        var transaction = await connection.BeginTransactionAsync(System.Data.IsolationLevel.RepeatableRead, cancellationToken)
+            .ConfigureAwait(false);
         await using var transactionGuard = transaction.ConfigureAwait(false);
 
         // Types and expressions are printed with a schema unless the role's search_path shows it: two roles would see two texts.
-        await Sql.ExecuteAsync(connection, $"SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; {TableLocks.GiveWay}", cancellationToken)
+        await Sql.ExecuteAsync(
+            connection, $"SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; {TableLocks.GiveWay}", cancellationToken)
             .ConfigureAwait(false);
         var columns = (await ListAsync(Columns, row => (Table: row.GetFieldValue<uint>(0), Column: new SwitchoverColumn(
             row.GetString(1), row.GetString(2), row.GetBoolean(3), row.GetBoolean(4), row.GetString(5), row.GetString(6), row.GetString(7),
@@ -160,7 +164,8 @@ internal static class CatalogReader
             Columns = [.. columns[row.GetFieldValue<uint>(0)]],
         }).ConfigureAwait(false);
         var sequences = await ListAsync(
-            Sequences, row => new SwitchoverSequence(Name(row), row.GetInt64(2), row.GetInt64(3), row.GetInt64(4), row.GetBoolean(5))).ConfigureAwait(false);
+            Sequences, row => new SwitchoverSequence(Name(row), row.GetInt64(2), row.GetInt64(3), row.GetInt64(4), row.GetBoolean(5)))
+            .ConfigureAwait(false);
         var parents = await ListAsync(Parents, row => Name(row)).ConfigureAwait(false);
         var moved = tables.Select(t => t.Name).Concat(parents).ToHashSet();
         var foreignKeys = await ListAsync(ForeignKeys, row => new SwitchoverForeignKey(
@@ -172,18 +177,22 @@ internal static class CatalogReader
             Outline = await SchemaOutline.ReadAsync(connection, options, cancellationToken).ConfigureAwait(false),
             ForeignKeys = [.. foreignKeys.Where(f => moved.Contains(f.Table) || moved.Contains(f.Referenced))],
             Uniques = await ListAsync(
-                Uniques, row => new SwitchoverUnique(Name(row), row.GetString(2), row.GetFieldValue<string[]>(3), row.GetString(4))).ConfigureAwait(false),
-            Checks = await ListAsync(Checks, row => new SwitchoverCheck(Name(row), row.GetString(2), row.GetString(3))).ConfigureAwait(false),
+                Uniques, row => new SwitchoverUnique(Name(row), row.GetString(2), row.GetFieldValue<string[]>(3), row.GetString(4)))
+                .ConfigureAwait(false),
+            Checks = await ListAsync(Checks, row => new SwitchoverCheck(Name(row), row.GetString(2), row.GetString(3)))
+                .ConfigureAwait(false),
             Enums = await ListAsync(Enums, row => new SwitchoverEnum(Name(row), row.GetFieldValue<string[]>(2))).ConfigureAwait(false),
         };
 
-        Task<List<T>> ListAsync<T>(string sql, Func<NpgsqlDataReader, T> read) => Sql.QueryAsync(connection, WithValues(sql, options), read, cancellationToken);
+        Task<List<T>> ListAsync<T>(string sql, Func<NpgsqlDataReader, T> read) =>
+            Sql.QueryAsync(connection, WithValues(sql, options), read, cancellationToken);
     }
 
     /// <summary>A statement with the parameters of <see cref="Wanted"/> written into it.</summary>
     internal static string WithValues(string sql, SwitchoverOptions options) => string.Join(
         Sql.TextArray(options.Schemas),
-        sql.Split("@schemas").Select(part => part.Replace("@excluded", Sql.TextArray(options.ExcludedTables.Select(ToLike)), StringComparison.Ordinal)));
+        sql.Split("@schemas")
+            .Select(part => part.Replace("@excluded", Sql.TextArray(options.ExcludedTables.Select(ToLike)), StringComparison.Ordinal)));
 
     private static TableName Name(NpgsqlDataReader row, int column = 0) => new(row.GetString(column), row.GetString(column + 1));
 

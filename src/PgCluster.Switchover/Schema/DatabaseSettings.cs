@@ -2,7 +2,9 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>What belongs to a database itself, which pg_dump leaves out: settings, owner, rights, connection limit, comment and security labels.</summary>
+/// <summary>
+/// What belongs to a database itself, which pg_dump leaves out: settings, owner, rights, connection limit, comment and security labels.
+/// </summary>
 internal static class DatabaseSettings
 {
     // Name, then the statement in the two parts around the database's name. Some settings are lists that have to be given item by item.
@@ -43,24 +45,29 @@ internal static class DatabaseSettings
         await using var guard = connection.ConfigureAwait(false);
         await SwitchoverSession.BeginReadAsync(connection, snapshot: null, readOnly: true, cancellationToken).ConfigureAwait(false);
         return await Sql.QueryAsync(
-            connection, All, row => new DatabaseSetting(row.GetString(1), row.GetString(2), row.GetString(3)), cancellationToken).ConfigureAwait(false);
+            connection, All, row => new DatabaseSetting(row.GetString(1), row.GetString(2), row.GetString(3)), cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>The server repeats a value that it finds wrong, which may be a secret.</summary>
-    internal static string WithoutValue(PostgresException e) => e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "a value is not valid there" : e.MessageText;
+    internal static string WithoutValue(PostgresException e) =>
+        e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "a value is not valid there" : e.MessageText;
 
     /// <summary>Sets on the target what it lacks. What it refuses is reported, and ends nothing.</summary>
-    internal static async Task<string> BringAsync(SwitchoverDatabases databases, SwitchoverOptions options, CancellationToken cancellationToken)
+    internal static async Task<string> BringAsync(
+        SwitchoverDatabases databases, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var wanted = (await ReadAsync(databases.Source, cancellationToken).ConfigureAwait(false)).FindAll(s => s.IsWantedBy(options));
         var there = await ReadAsync(databases.Target, cancellationToken).ConfigureAwait(false);
-        var name = await Sql.ScalarAsync(databases.Target, "SELECT quote_ident(current_database())", cancellationToken).ConfigureAwait(false);
+        var name = await Sql.ScalarAsync(databases.Target, "SELECT quote_ident(current_database())", cancellationToken)
+            .ConfigureAwait(false);
         var refused = new Dictionary<string, string>();
         foreach (var setting in wanted.Where(s => s.IsBroughtTo(there)))
         {
             try
             {
-                await Sql.ExecuteAsync(databases.Target, $"{setting.Command} {name} {setting.Value}", cancellationToken).ConfigureAwait(false);
+                await Sql.ExecuteAsync(databases.Target, $"{setting.Command} {name} {setting.Value}", cancellationToken)
+                    .ConfigureAwait(false);
             }
             catch (PostgresException e)
             {
@@ -68,10 +75,13 @@ internal static class DatabaseSettings
             }
         }
 
-        // Checks of the application need its search_path, which only new sessions get. A GRANT that may not be given is no error, so the target is asked.
+        // Checks of the application need its search_path, which only new sessions get. A GRANT that may not be given is no error, so the
+        // target is asked.
         databases.Target.Clear();
-        var left = wanted.Except(await ReadAsync(databases.Target, cancellationToken).ConfigureAwait(false)).Select(s => s.Name + refused.GetValueOrDefault(s.Name)).ToList();
-        return $"{wanted.Count - left.Count} settings and rights are as on the source{(left.Count > 0 ? $"; these are not: {string.Join(", ", left)}" : "")}";
+        var left = wanted.Except(await ReadAsync(databases.Target, cancellationToken).ConfigureAwait(false))
+            .Select(s => s.Name + refused.GetValueOrDefault(s.Name)).ToList();
+        return $"{wanted.Count - left.Count} settings and rights are as on the "
+            + $"source{(left.Count > 0 ? $"; these are not: {string.Join(", ", left)}" : "")}";
     }
 }
 

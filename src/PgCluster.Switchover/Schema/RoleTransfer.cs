@@ -3,7 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Makes the roles of the source's server that the target's lacks. All of them: one that only logs in and uses what PUBLIC may leaves no trace in a database.
+/// Makes the roles of the source's server that the target's lacks. All of them: one that only logs in and uses what PUBLIC may leaves no
+/// trace in a database.
 /// </summary>
 internal static class RoleTransfer
 {
@@ -43,13 +44,15 @@ internal static class RoleTransfer
     /// <param name="target">Where they are made.</param>
     /// <param name="trial">True to see only whether it would work: sends no verifier, and is rolled back.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: the target refuses one, and why.</exception>
-    internal static async Task<string> BringAsync(NpgsqlDataSource source, NpgsqlDataSource target, bool trial, CancellationToken cancellationToken)
+    internal static async Task<string> BringAsync(
+        NpgsqlDataSource source, NpgsqlDataSource target, bool trial, CancellationToken cancellationToken)
     {
         var withVerifiers = !trial && await Sql.ScalarAsync(source, "SHOW is_superuser", cancellationToken).ConfigureAwait(false) == "on";
         var statements = await StatementsAsync(source, target, withVerifiers, cancellationToken).ConfigureAwait(false);
         var connection = await target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, $"BEGIN; SET LOCAL statement_timeout = '15s'; {Sql.Unlogged(connection)}", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, $"BEGIN; SET LOCAL statement_timeout = '15s'; {Sql.Unlogged(connection)}", cancellationToken)
+            .ConfigureAwait(false);
         foreach (var (role, text) in statements)
         {
             try
@@ -58,7 +61,8 @@ internal static class RoleTransfer
             }
             catch (PostgresException e)
             {
-                throw new PgClusterException(Reason.PreflightFailed, $"role {role} cannot be made on the target: {DatabaseSettings.WithoutValue(e)}");
+                throw new PgClusterException(
+                    Reason.PreflightFailed, $"role {role} cannot be made on the target: {DatabaseSettings.WithoutValue(e)}");
             }
         }
 
@@ -73,14 +77,18 @@ internal static class RoleTransfer
     {
         const string Names = "SELECT rolname::text FROM pg_roles ORDER BY 1";
         var roles = Missing(
-            await Sql.ListAsync(source, Names, cancellationToken).ConfigureAwait(false), await Sql.ListAsync(target, Names, cancellationToken).ConfigureAwait(false));
-        var (major, maker) = await Sql.OnAsync(target, c => Task.FromResult((c.PostgreSqlVersion.Major, c.UserName ?? "")), cancellationToken).ConfigureAwait(false);
+            await Sql.ListAsync(source, Names, cancellationToken).ConfigureAwait(false),
+            await Sql.ListAsync(target, Names, cancellationToken).ConfigureAwait(false));
+        var (major, maker) =
+            await Sql.OnAsync(target, c => Task.FromResult((c.PostgreSqlVersion.Major, c.UserName ?? "")), cancellationToken)
+                .ConfigureAwait(false);
         var settings = await DatabaseSettings.ReadAsync(source, cancellationToken).ConfigureAwait(false);
         return
         [
             .. await ReadAsync(Statements).ConfigureAwait(false),
             .. withVerifiers ? await ReadAsync(Verifiers).ConfigureAwait(false) : [],
-            .. roles.SelectMany(role => settings.Where(s => s.HoldsEverywhereFor(role)).Select(s => (role, $"ALTER ROLE {TableName.Quote(role)} {s.Value}"))),
+            .. roles.SelectMany(role =>
+                settings.Where(s => s.HoldsEverywhereFor(role)).Select(s => (role, $"ALTER ROLE {TableName.Quote(role)} {s.Value}"))),
         ];
 
         Task<List<(string, string)>> ReadAsync(string sql) => Sql.QueryAsync(

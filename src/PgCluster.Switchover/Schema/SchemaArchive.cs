@@ -25,7 +25,8 @@ internal sealed class SchemaArchive : IDisposable
     {
         var majors = await SwitchoverSession.GuardAsync(
             "Reading the servers' versions",
-            () => Task.WhenAll(Sql.MajorAsync(databases.Source, cancellationToken), Sql.MajorAsync(databases.Target, cancellationToken))).ConfigureAwait(false);
+            () => Task.WhenAll(Sql.MajorAsync(databases.Source, cancellationToken), Sql.MajorAsync(databases.Target, cancellationToken)))
+            .ConfigureAwait(false);
         var tool = await SchemaTool.FindAsync(majors[0], majors[1], time, cancellationToken).ConfigureAwait(false);
         if (SchemaToolRule.Check(tool?.Major, majors[0], majors[1]) is { Status: CheckStatus.Failed } check)
         {
@@ -59,7 +60,9 @@ internal sealed class SchemaArchive : IDisposable
         if (entries.Count > 0)
         {
             var restore = await RestoreArgumentsAsync(entries, cancellationToken).ConfigureAwait(false);
-            await RunAsync(await OnTargetAsync(Tool.Restore, [.. arguments, .. restore], asReplica, cancellationToken).ConfigureAwait(false), cancellationToken)
+            await RunAsync(
+                await OnTargetAsync(Tool.Restore, [.. arguments, .. restore], asReplica, cancellationToken).ConfigureAwait(false),
+                cancellationToken)
                 .ConfigureAwait(false);
         }
     }
@@ -75,7 +78,10 @@ internal sealed class SchemaArchive : IDisposable
         await RunAsync(new(Tool.Restore, ["--file=" + script, .. restore]), cancellationToken).ConfigureAwait(false);
         var psql = await OnTargetAsync(
             Path.Combine(Path.GetDirectoryName(Tool.Dump)!, "psql" + Path.GetExtension(Tool.Dump)),
-            ["--no-psqlrc", "--quiet", "--echo-errors", "--set=ON_ERROR_STOP=1", "--set=VERBOSITY=verbose", "--file=" + begin, "--file=" + script, "--command=ROLLBACK"],
+            [
+                "--no-psqlrc", "--quiet", "--echo-errors", "--set=ON_ERROR_STOP=1", "--set=VERBOSITY=verbose", "--file=" + begin,
+                "--file=" + script, "--command=ROLLBACK"
+            ],
             asReplica: false, cancellationToken).ConfigureAwait(false);
         var (code, _, error) = await ProgramRunner.RunAsync(psql, Timeout.InfiniteTimeSpan, _time, cancellationToken).ConfigureAwait(false);
         return code == 0 ? null : error;
@@ -84,20 +90,24 @@ internal sealed class SchemaArchive : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     private static bool IsOurs(SchemaEntry entry) => (entry.Is("TRIGGER") || entry.Is("EVENT TRIGGER"))
-        && (entry.Text.Contains($" {ChangeTracking.RowTrigger}", StringComparison.Ordinal) || entry.Text.Contains($" {RefusalTriggers.Name} ", StringComparison.Ordinal));
+        && (entry.Text.Contains($" {ChangeTracking.RowTrigger}", StringComparison.Ordinal)
+            || entry.Text.Contains($" {RefusalTriggers.Name} ", StringComparison.Ordinal));
 
     private static async Task<IReadOnlyDictionary<string, string?>> EnvironmentAsync(
         NpgsqlDataSource database, LibpqUri uri, bool asReplica, CancellationToken cancellationToken) => ClientEnvironment.Of(
         uri,
-        await SwitchoverSession.GuardAsync($"Connecting to {uri}", () => SessionDefaults.OptionsAsync(database, uri, asReplica, cancellationToken))
+        await SwitchoverSession.GuardAsync(
+            $"Connecting to {uri}", () => SessionDefaults.OptionsAsync(database, uri, asReplica, cancellationToken))
             .ConfigureAwait(false));
 
     private async Task WriteAsync(CancellationToken cancellationToken)
     {
         List<string> arguments =
         [
-            "--schema-only", "--format=custom", "--no-password", "--no-publications", "--no-subscriptions", "--no-tablespaces", "--lock-wait-timeout=30s",
-            "--exclude-schema=" + CatalogReader.OwnSchema, "--file=" + DumpFile, .. _options.Schemas.Select(s => "--schema=" + TableName.Quote(s)),
+            "--schema-only", "--format=custom", "--no-password", "--no-publications", "--no-subscriptions", "--no-tablespaces",
+            "--lock-wait-timeout=30s",
+            "--exclude-schema=" + CatalogReader.OwnSchema, "--file=" + DumpFile,
+            .. _options.Schemas.Select(s => "--schema=" + TableName.Quote(s)),
         ];
         if (_options.Schemas.Count > 0 && Tool.Major >= 14)
         {
@@ -105,7 +115,8 @@ internal sealed class SchemaArchive : IDisposable
             arguments.Add("--extension=*");
         }
 
-        var environment = await EnvironmentAsync(_databases.Source, _databases.SourceUri, asReplica: false, cancellationToken).ConfigureAwait(false);
+        var environment = await EnvironmentAsync(_databases.Source, _databases.SourceUri, asReplica: false, cancellationToken)
+            .ConfigureAwait(false);
         await RunAsync(new(Tool.Dump, arguments) { Environment = environment }, cancellationToken).ConfigureAwait(false);
     }
 
@@ -115,20 +126,24 @@ internal sealed class SchemaArchive : IDisposable
         return [$"--use-list={DumpFile}.list", "--no-tablespaces", .. _options.NoOwner ? ["--no-owner"] : Array.Empty<string>(), DumpFile];
     }
 
-    private async Task<ProgramCommand> OnTargetAsync(string program, string[] arguments, bool asReplica, CancellationToken cancellationToken) =>
+    private async Task<ProgramCommand> OnTargetAsync(
+        string program, string[] arguments, bool asReplica, CancellationToken cancellationToken) =>
         new(program, ["--no-password", "--dbname=" + ClientEnvironment.Database(_databases.TargetUri), .. arguments])
         {
-            Environment = await EnvironmentAsync(_databases.Target, _databases.TargetUri, asReplica, cancellationToken).ConfigureAwait(false),
+            Environment = await EnvironmentAsync(_databases.Target, _databases.TargetUri, asReplica, cancellationToken)
+                .ConfigureAwait(false),
         };
 
     private async Task<string> RunAsync(ProgramCommand command, CancellationToken cancellationToken)
     {
-        var (code, output, error) = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, _time, cancellationToken).ConfigureAwait(false);
+        var (code, output, error) = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, _time, cancellationToken)
+            .ConfigureAwait(false);
         var said = Invariant($"'{command.FileName}' failed with exit code {code}: {error.Trim()}");
 
         // The programs give no SQLSTATE.
         return code == 0 ? output
-            : error.Contains("violates foreign key", StringComparison.Ordinal) || error.Contains("could not create unique index", StringComparison.Ordinal)
+            : error.Contains("violates foreign key", StringComparison.Ordinal)
+                || error.Contains("could not create unique index", StringComparison.Ordinal)
                 ? throw new PgClusterException(Reason.DataRejected, $"{said} -- correct those rows on the source and start again")
                 : throw new PgClusterException(Reason.PreflightFailed, said);
     }

@@ -115,7 +115,9 @@ internal static class SchemaComparison
         {
             if (Both(key.Owner))
             {
-                Add($"{key.Owner}", "constraint " + key.Name, ours?.Definition ?? "", other?.Definition ?? "", refuses: ours is null, found);
+                Add(
+                    $"{key.Owner}", "constraint " + key.Name, ours?.Definition ?? "", other?.Definition ?? "", refuses: ours is null,
+                    found);
             }
         }
 
@@ -123,7 +125,9 @@ internal static class SchemaComparison
         {
             if (Both(key.Table))
             {
-                Add($"{key.Table}", "foreign key " + key.Name, ours?.Definition ?? "", other?.Definition ?? "", refuses: ours is null, found);
+                Add(
+                    $"{key.Table}", "foreign key " + key.Name, ours?.Definition ?? "", other?.Definition ?? "", refuses: ours is null,
+                    found);
             }
         }
     }
@@ -140,7 +144,9 @@ internal static class SchemaComparison
         {
             if (theirs.TryGetValue(ours.Name, out var other))
             {
-                Add($"{ours.Name}", "range", Range(ours), Range(other), refuses: other.Minimum > ours.Minimum || other.Maximum < ours.Maximum, found);
+                Add(
+                    $"{ours.Name}", "range", Range(ours), Range(other),
+                    refuses: other.Minimum > ours.Minimum || other.Maximum < ours.Maximum, found);
                 Add($"{ours.Name}", "step", Step(ours), Step(other), refuses: false, found);
             }
         }
@@ -156,7 +162,8 @@ internal static class SchemaComparison
         }
     }
 
-    private static IEnumerable<(TKey Key, T? Ours, T? Theirs)> Pairs<T, TKey>(IEnumerable<T> source, IEnumerable<T> target, Func<T, TKey> key)
+    private static IEnumerable<(TKey Key, T? Ours, T? Theirs)> Pairs<T, TKey>(
+        IEnumerable<T> source, IEnumerable<T> target, Func<T, TKey> key)
         where T : class
         where TKey : notnull
     {
@@ -181,7 +188,8 @@ internal static class SchemaComparison
         }
     }
 
-    private static bool SameColumns(IReadOnlyList<string> one, IReadOnlyList<string> other) => one.Count == other.Count && !one.Except(other).Any();
+    private static bool SameColumns(IReadOnlyList<string> one, IReadOnlyList<string> other) =>
+        one.Count == other.Count && !one.Except(other).Any();
 
     private static string List(IEnumerable<string> texts) => string.Join(", ", texts) is { Length: > 0 } text ? $"({text})" : "";
 
@@ -208,7 +216,9 @@ internal static class SchemaComparison
 /// <param name="What">Kind of difference.</param>
 /// <param name="Source">What the source has; empty for nothing.</param>
 /// <param name="Target">What the target has; empty for nothing.</param>
-/// <param name="Refuses">True when rows of the source would be refused or lost; false when only a rule or default is another afterwards.</param>
+/// <param name="Refuses">
+/// True when rows of the source would be refused or lost; false when only a rule or default is another afterwards.
+/// </param>
 internal sealed record SchemaDifference(string Where, string What, string Source, string Target, bool Refuses)
 {
     public override string ToString() => (Source, Target) switch

@@ -47,11 +47,13 @@ internal static class SchemaOutline
         """;
 
     /// <summary>The objects as they are now; in a transaction whose search_path is pg_catalog.</summary>
-    internal static Task<List<SchemaObject>> ReadAsync(NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken) =>
+    internal static Task<List<SchemaObject>> ReadAsync(
+        NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken) =>
         Sql.QueryAsync(connection, CatalogReader.WithValues(Objects, options), Read, cancellationToken);
 
     /// <summary>What has changed since the database's run last began; null when nothing has, or no run has kept an outline.</summary>
-    internal static async Task<SchemaChanges?> SinceKeptAsync(NpgsqlConnection connection, IReadOnlyList<SchemaObject> now, CancellationToken cancellationToken) =>
+    internal static async Task<SchemaChanges?> SinceKeptAsync(
+        NpgsqlConnection connection, IReadOnlyList<SchemaObject> now, CancellationToken cancellationToken) =>
         await Sql.HasTableAsync(connection, Kept, cancellationToken).ConfigureAwait(false)
         && await Sql.QueryAsync(
             connection, $"SELECT name, digest, shapes_rows FROM {Kept} JOIN {CatalogReader.OwnSchema}.state USING (run_id)", Read,
@@ -60,7 +62,8 @@ internal static class SchemaOutline
             : null;
 
     /// <summary>Keeps it, in place of any other.</summary>
-    internal static Task KeepAsync(NpgsqlConnection connection, Guid run, IReadOnlyList<SchemaObject> outline, CancellationToken cancellationToken) =>
+    internal static Task KeepAsync(
+        NpgsqlConnection connection, Guid run, IReadOnlyList<SchemaObject> outline, CancellationToken cancellationToken) =>
         Sql.ExecuteAsync(
             connection,
             $"""
@@ -101,12 +104,16 @@ internal sealed record SchemaChanges(IReadOnlyList<string> Names, bool NeedsRese
 
         // Tables first: a new one brings columns and indexes that would fill the message.
         var changed = now.Except(before).Concat(before.Except(now)).DistinctBy(o => o.Name)
-            .OrderBy(o => (!o.Name.StartsWith("table ", StringComparison.Ordinal), !o.ShapesRows)).ThenBy(o => o.Name, StringComparer.Ordinal).ToList();
+            .OrderBy(o => (!o.Name.StartsWith("table ", StringComparison.Ordinal), !o.ShapesRows))
+            .ThenBy(o => o.Name, StringComparer.Ordinal).ToList();
         return changed.Count == 0 ? null : new(
-            [.. changed.Select(o => $"{o.Name} {(!was.Contains(o.Name) ? "is new" : are.Contains(o.Name) ? "was changed" : "is gone")}")], changed.Exists(o => o.ShapesRows));
+            [.. changed.Select(o => $"{o.Name} {(!was.Contains(o.Name) ? "is new" : are.Contains(o.Name) ? "was changed" : "is gone")}")],
+            changed.Exists(o => o.ShapesRows));
     }
 
     /// <summary>As the error that ends a run.</summary>
     public PgClusterException ToError() => new(
-        Reason.SchemaChanged, $"the source's schema changed during the run: {string.Join(", ", Names.Take(Listed))}{(Names.Count > Listed ? " and more" : "")} -- {Remedy}");
+        Reason.SchemaChanged,
+        $"the source's schema changed during the run: {string.Join(", ", Names.Take(Listed))}{(Names.Count > Listed ? " and more" : "")} "
+            + $"-- {Remedy}");
 }

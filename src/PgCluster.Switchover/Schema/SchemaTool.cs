@@ -18,7 +18,8 @@ internal sealed record SchemaTool(string Dump, int Major)
         var tools = new List<SchemaTool>();
         foreach (var dump in ClientPrograms.Find("pg_dump").TakeWhile(_ => !tools.Exists(t => t.Major == Math.Max(source, target))))
         {
-            var said = await ProgramRunner.RunAsync(new ProgramCommand(dump, ["--version"]), Budget, time, cancellationToken).ConfigureAwait(false);
+            var said = await ProgramRunner.RunAsync(new ProgramCommand(dump, ["--version"]), Budget, time, cancellationToken)
+                .ConfigureAwait(false);
             if (ReadMajor(said.Output) is { } major)
             {
                 tools.Add(new SchemaTool(dump, major));
@@ -34,7 +35,9 @@ internal sealed record SchemaTool(string Dump, int Major)
     {
         var digits = said.AsSpan(Math.Max(0, said.IndexOf(')', StringComparison.Ordinal) + 1)).Trim();
         var end = digits.IndexOfAnyExceptInRange('0', '9');
-        return int.TryParse(end < 0 ? digits : digits[..end], NumberStyles.None, CultureInfo.InvariantCulture, out var major) ? major : null;
+        return int.TryParse(end < 0 ? digits : digits[..end], NumberStyles.None, CultureInfo.InvariantCulture, out var major)
+            ? major
+            : null;
     }
 }
 
@@ -44,9 +47,12 @@ internal static class SchemaToolRule
     // From this version on pg_restore begins with SET transaction_timeout, which older servers refuse.
     private const int TransactionTimeout = 17;
 
-    /// <summary>The best of those installed: one that works, not newer than the target, and nearest to it. Null when none is installed.</summary>
+    /// <summary>
+    /// The best of those installed: one that works, not newer than the target, and nearest to it. Null when none is installed.
+    /// </summary>
     public static int? Choose(IEnumerable<int> installed, int source, int target) => installed
-        .OrderBy(tool => (Check(tool, source, target).Status == CheckStatus.Failed, tool > target, Math.Abs(tool - target))).Select(tool => (int?)tool).FirstOrDefault();
+        .OrderBy(tool => (Check(tool, source, target).Status == CheckStatus.Failed, tool > target, Math.Abs(tool - target)))
+        .Select(tool => (int?)tool).FirstOrDefault();
 
     /// <summary>Whether it works.</summary>
     public static PreflightCheck Check(int? tool, int source, int target)
@@ -58,7 +64,9 @@ internal static class SchemaToolRule
         var remedy = source >= TransactionTimeout && target < TransactionTimeout
             ? "no version fits both servers: bring the schema over yourself, and leave CopySchema out"
             : $"install the client programs of PostgreSQL {Math.Max(source, target)}, or put them on PATH";
-        return against is null ? new("SchemaTool", CheckStatus.Passed, $"pg_dump {tool}") : new("SchemaTool", CheckStatus.Failed, against, remedy, Reason.MissingProgram);
+        return against is null
+            ? new("SchemaTool", CheckStatus.Passed, $"pg_dump {tool}")
+            : new("SchemaTool", CheckStatus.Failed, against, remedy, Reason.MissingProgram);
     }
 }
 
@@ -69,7 +77,9 @@ internal static class SchemaToolRule
 /// <param name="Text">Kind, schema, name and owner.</param>
 internal sealed record SchemaEntry(string Line, int Catalog, uint Oid, string Text)
 {
-    /// <summary>True for what only the owner of something that was on the target before, or a member of another role, may set. No row depends on it.</summary>
+    /// <summary>
+    /// True for what only the owner of something that was on the target before, or a member of another role, may set. No row depends on it.
+    /// </summary>
     internal bool MayFail => Is("DEFAULT ACL") || Is("COMMENT - EXTENSION") || Is("COMMENT - SCHEMA");
 
     /// <summary>Whether its text begins with these words.</summary>
@@ -87,7 +97,9 @@ internal sealed record SchemaEntry(string Line, int Catalog, uint Oid, string Te
     }
 }
 
-/// <summary>What libpq programs are told by their environment, which only their own user can read, instead of by arguments, which everybody can.</summary>
+/// <summary>
+/// What libpq programs are told by their environment, which only their own user can read, instead of by arguments, which everybody can.
+/// </summary>
 internal static class ClientEnvironment
 {
     /// <summary>The variables for the connection that the driver makes from the same URI.</summary>

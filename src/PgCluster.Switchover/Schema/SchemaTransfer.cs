@@ -3,8 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Brings the schema over with pg_dump and pg_restore: tables before the copy, and what slows it down or stands in its way after it. Publications and
-/// subscriptions stay behind, and everything comes to lie in the default tablespace.
+/// Brings the schema over with pg_dump and pg_restore: tables before the copy, and what slows it down or stands in its way after it.
+/// Publications and subscriptions stay behind, and everything comes to lie in the default tablespace.
 /// </summary>
 /// <param name="databases">Source and target.</param>
 /// <param name="options">What is moved.</param>
@@ -13,10 +13,12 @@ namespace PgCluster.Switchover;
 internal sealed class SchemaTransfer(
     SwitchoverDatabases databases, SwitchoverOptions options, SchemaInventory? before, TimeProvider time) : IDisposable
 {
-    // Stands in every inventory but those of the first release, which overlooked partitioned tables: by one of those none may be taken for ours.
+    // Stands in every inventory but those of the first release, which overlooked partitioned tables: by one of those none may be taken for
+    // ours.
     internal const string WithPartitioned = "with partitioned tables";
 
-    private const string Partitioned = "SELECT 'table ' || i.identity FROM pg_class c, pg_identify_object(c.tableoid, c.oid, 0) AS i WHERE c.relkind = 'p'";
+    private const string Partitioned =
+        "SELECT 'table ' || i.identity FROM pg_class c, pg_identify_object(c.tableoid, c.oid, 0) AS i WHERE c.relkind = 'p'";
 
     // Everything in a schema depends on it, and on a database-wide object nothing does. An extension's objects come and go with it.
     private const string Inventory = $"""
@@ -63,7 +65,8 @@ internal sealed class SchemaTransfer(
 
     private static readonly string[] TypesOfSeveralWords =
     [
-        "text search configuration", "text search dictionary", "text search template", "text search parser", "materialized view", "foreign-data wrapper",
+        "text search configuration", "text search dictionary", "text search template", "text search parser", "materialized view",
+        "foreign-data wrapper",
         "foreign table", "event trigger", "operator family", "operator class", "composite type", "statistics object",
     ];
 
@@ -74,14 +77,19 @@ internal sealed class SchemaTransfer(
 
     private string[] InParallel => ["--exit-on-error", Invariant($"--jobs={options.Jobs}")];
 
-    /// <summary>Looks at what the target holds; to be kept before <see cref="PreDataAsync"/> is called, so that another process can undo it.</summary>
+    /// <summary>
+    /// Looks at what the target holds; to be kept before <see cref="PreDataAsync"/> is called, so that another process can undo it.
+    /// </summary>
     public async Task<SchemaInventory> LookAsync(CancellationToken cancellationToken) =>
         Before ??= new SchemaInventory(await NamesAsync(databases.Target, Inventory, cancellationToken).ConfigureAwait(false));
 
-    /// <summary>Reads the source's schema and makes everything rows need: schemas, types, functions, tables, sequences. All of it or nothing.</summary>
+    /// <summary>
+    /// Reads the source's schema and makes everything rows need: schemas, types, functions, tables, sequences. All of it or nothing.
+    /// </summary>
     /// <returns>What a report says of it.</returns>
-    /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/>: no pg_dump that is new enough; <see cref="Reason.PreflightFailed"/>:
-    /// pg_dump or pg_restore refused; <see cref="Reason.PostgresUnavailable"/>: a server did.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/>: no pg_dump that is new enough;
+    /// <see cref="Reason.PreflightFailed"/>: pg_dump or pg_restore refused; <see cref="Reason.PostgresUnavailable"/>: a server
+    /// did.</exception>
     public async Task<string> PreDataAsync(CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
@@ -94,16 +102,20 @@ internal sealed class SchemaTransfer(
 
         var entries = await PreDataEntriesAsync(archive, cancellationToken).ConfigureAwait(false);
         await archive.RestoreAsync(entries, ["--single-transaction"], asReplica: false, cancellationToken).ConfigureAwait(false);
-        return Invariant($"tables and types brought over with pg_dump {archive.Tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
+        return Invariant(
+            $"tables and types brought over with pg_dump {archive.Tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
-    /// <summary>Restores the missing roles and the whole schema, and rolls that back. Returns what psql says when it fails, or null.</summary>
+    /// <summary>
+    /// Restores the missing roles and the whole schema, and rolls that back. Returns what psql says when it fails, or null.
+    /// </summary>
     /// <inheritdoc cref="PreDataAsync" path="/exception"/>
     public async Task<string?> TryAsync(CancellationToken cancellationToken)
     {
         var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
         var roles = options.CopyRoles
-            ? await RoleTransfer.StatementsAsync(databases.Source, databases.Target, withVerifiers: false, cancellationToken).ConfigureAwait(false)
+            ? await RoleTransfer.StatementsAsync(databases.Source, databases.Target, withVerifiers: false, cancellationToken)
+                .ConfigureAwait(false)
             : [];
         return await archive.TryAsync(
             [.. roles.Select(r => r.Text), .. await ExtensionSchemasAsync(cancellationToken).ConfigureAwait(false)],
@@ -118,7 +130,8 @@ internal sealed class SchemaTransfer(
     public async Task KeysAsync(CancellationToken cancellationToken)
     {
         var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
-        var identities = await NamesAsync(databases.Source, "SELECT indexrelid FROM pg_index WHERE indisreplident", cancellationToken).ConfigureAwait(false);
+        var identities = await NamesAsync(databases.Source, "SELECT indexrelid FROM pg_index WHERE indisreplident", cancellationToken)
+            .ConfigureAwait(false);
         var (missing, _) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
         var keys = missing.FindAll(e => e.Is("CONSTRAINT") || (e.Is("INDEX") && identities.Contains(Invariant($"{e.Oid}"))));
         await archive.RestoreAsync(keys, InParallel, asReplica: true, cancellationToken).ConfigureAwait(false);
@@ -136,13 +149,16 @@ internal sealed class SchemaTransfer(
         var eventTriggers = missing.FindAll(IsOfEventTrigger);
         try
         {
-            await archive.RestoreAsync([.. missing.Except(eventTriggers)], InParallel, asReplica: true, cancellationToken).ConfigureAwait(false);
+            await archive.RestoreAsync([.. missing.Except(eventTriggers)], InParallel, asReplica: true, cancellationToken)
+                .ConfigureAwait(false);
         }
         catch (PgClusterException) when (options.Jobs > 1)
         {
-            // Workers can deadlock with each other: an index being attached to a partitioned one, and a foreign key. One alone cannot, and meets any other error again.
+            // Workers can deadlock with each other: an index being attached to a partitioned one, and a foreign key. One alone cannot, and
+            // meets any other error again.
             var (rest, _) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
-            await archive.RestoreAsync([.. rest.Except(eventTriggers)], ["--exit-on-error"], asReplica: true, cancellationToken).ConfigureAwait(false);
+            await archive.RestoreAsync([.. rest.Except(eventTriggers)], ["--exit-on-error"], asReplica: true, cancellationToken)
+                .ConfigureAwait(false);
         }
 
         var said = Invariant($"{missing.Count} indexes, constraints and triggers made in {time.GetElapsedTime(began).TotalSeconds:0.0} s")
@@ -182,7 +198,8 @@ internal sealed class SchemaTransfer(
         {
             // One at a time: a transaction over thousands of tables would need as many locks.
             await SwitchoverSession.GuardAsync(
-                $"Removing {name} from the target", () => Sql.ExecuteAsync(databases.Target, DropStatement(name), cancellationToken)).ConfigureAwait(false);
+                $"Removing {name} from the target", () => Sql.ExecuteAsync(databases.Target, DropStatement(name), cancellationToken))
+                .ConfigureAwait(false);
         }
 
         return Invariant($"{made.Length} objects removed from the target");
@@ -230,7 +247,9 @@ internal sealed class SchemaTransfer(
         // Of a whole database pg_dump does not make public, but gives it its owner.
         var entries = await archive.EntriesAsync("pre-data", cancellationToken).ConfigureAwait(false);
         var there = await ThereAsync(
-            [.. entries.Where(e => e.Is("SCHEMA") && (options.Schemas.Count > 0 || !e.Is("SCHEMA - public")))], Inventory, cancellationToken).ConfigureAwait(false);
+            [.. entries.Where(e => e.Is("SCHEMA") && (options.Schemas.Count > 0 || !e.Is("SCHEMA - public")))], Inventory,
+            cancellationToken)
+            .ConfigureAwait(false);
         return [.. entries.Except(there).Where(e => !e.MayFail)];
     }
 
@@ -242,15 +261,21 @@ internal sealed class SchemaTransfer(
         return ([.. entries.Except(there).Where(e => !e.MayFail)], there.Count);
     }
 
-    /// <summary>Those that a query finds on the target: the archive names each object by its oid on the source, so nothing has to be guessed from names.</summary>
+    /// <summary>
+    /// Those that a query finds on the target: the archive names each object by its oid on the source, so nothing has to be guessed from
+    /// names.
+    /// </summary>
     private async Task<List<SchemaEntry>> ThereAsync(List<SchemaEntry> entries, string objects, CancellationToken cancellationToken)
     {
-        var ours = await SwitchoverSession.GuardAsync("Reading the source's catalog", () => IdentifyAsync(entries, cancellationToken)).ConfigureAwait(false);
-        var theirs = (await NamesAsync(databases.Target, objects, cancellationToken).ConfigureAwait(false)).ToHashSet(StringComparer.Ordinal);
+        var ours = await SwitchoverSession.GuardAsync("Reading the source's catalog", () => IdentifyAsync(entries, cancellationToken))
+            .ConfigureAwait(false);
+        var theirs = (await NamesAsync(databases.Target, objects, cancellationToken).ConfigureAwait(false))
+            .ToHashSet(StringComparer.Ordinal);
         return entries.FindAll(e => ours.TryGetValue((e.Catalog, e.Oid), out var name) && theirs.Contains(name));
     }
 
-    private async Task<Dictionary<(int Catalog, uint Oid), string>> IdentifyAsync(List<SchemaEntry> entries, CancellationToken cancellationToken) =>
+    private async Task<Dictionary<(int Catalog, uint Oid), string>> IdentifyAsync(
+        List<SchemaEntry> entries, CancellationToken cancellationToken) =>
         (await Sql.QueryAsync(
             databases.Source,
             """
@@ -258,12 +283,16 @@ internal sealed class SchemaTransfer(
             FROM unnest(@catalogs, @oids) AS o (catalog, oid), pg_identify_object(o.catalog::oid, o.oid::oid, 0) AS i WHERE i.identity IS NOT NULL
             """,
             row => (((int)row.GetInt64(0), (uint)row.GetInt64(1)), row.GetString(2)), cancellationToken,
-            ("catalogs", entries.Select(e => (long)e.Catalog).ToArray()), ("oids", entries.Select(e => (long)e.Oid).ToArray())).ConfigureAwait(false)).ToDictionary();
+            ("catalogs", entries.Select(e => (long)e.Catalog).ToArray()), ("oids", entries.Select(e => (long)e.Oid).ToArray()))
+            .ConfigureAwait(false))
+            .ToDictionary();
 
     private static Task<List<string>> NamesAsync(NpgsqlDataSource database, string sql, CancellationToken cancellationToken) =>
         SwitchoverSession.GuardAsync("Reading the catalog", () => Sql.ListAsync(database, sql, cancellationToken));
 }
 
-/// <summary>Objects of a database, as pg_identify_object says: what was there before the schema was brought over. A run keeps it to undo later.</summary>
+/// <summary>
+/// Objects of a database, as pg_identify_object says: what was there before the schema was brought over. A run keeps it to undo later.
+/// </summary>
 /// <param name="Objects">type and identity of each, divided by a blank.</param>
 internal sealed record SchemaInventory(IReadOnlyList<string> Objects);

@@ -2,12 +2,16 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>Ends a run whose source is no longer what it began with: early where that saves hours, and for certain in the transaction of the flip.</summary>
-internal sealed class SchemaWatch(NpgsqlDataSource source, IReadOnlyList<SchemaObject> outline, SwitchoverOptions options, TimeProvider time)
+/// <summary>
+/// Ends a run whose source is no longer what it began with: early where that saves hours, and for certain in the transaction of the flip.
+/// </summary>
+internal sealed class SchemaWatch(
+    NpgsqlDataSource source, IReadOnlyList<SchemaObject> outline, SwitchoverOptions options, TimeProvider time)
 {
     // The last sync leaves the planner with nested loops alone.
     private const string Pins =
-        "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL enable_seqscan = on; SET LOCAL enable_hashjoin = on; SET LOCAL enable_mergejoin = on";
+        "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL enable_seqscan = on; SET LOCAL enable_hashjoin = on; "
+            + "SET LOCAL enable_mergejoin = on";
 
     // A table that is not committed yet shows only by its maker's locks: on a relation that nobody else sees, and on its schema.
     // A temporary table takes no lock on a schema of the application.
@@ -54,10 +58,12 @@ internal sealed class SchemaWatch(NpgsqlDataSource source, IReadOnlyList<SchemaO
         if (await Sql.ScalarAsync(fenced, CatalogReader.WithValues(Makers, options), cancellationToken).ConfigureAwait(false) is { } makers)
         {
             throw new PgClusterException(
-                Reason.SchemaChanged, $"a table is being made on the source, and would stay behind: {makers} -- start again when that transaction has ended");
+                Reason.SchemaChanged,
+                $"a table is being made on the source, and would stay behind: {makers} -- start again when that transaction has ended");
         }
 
-        if (SchemaChanges.Between(outline, await SchemaOutline.ReadAsync(fenced, options, cancellationToken).ConfigureAwait(false)) is { } changes)
+        if (SchemaChanges.Between(outline, await SchemaOutline.ReadAsync(fenced, options, cancellationToken).ConfigureAwait(false))
+            is { } changes)
         {
             throw changes.ToError();
         }
@@ -70,7 +76,8 @@ internal sealed class SchemaWatch(NpgsqlDataSource source, IReadOnlyList<SchemaO
             var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var guard = connection.ConfigureAwait(false);
             await Sql.ExecuteAsync(connection, $"BEGIN; {Pins}", cancellationToken).ConfigureAwait(false);
-            return SchemaChanges.Between(outline, await SchemaOutline.ReadAsync(connection, options, cancellationToken).ConfigureAwait(false));
+            return SchemaChanges.Between(
+                outline, await SchemaOutline.ReadAsync(connection, options, cancellationToken).ConfigureAwait(false));
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or OperationCanceledException)
         {

@@ -39,11 +39,13 @@ internal sealed record SwitchoverTable
     /// <summary>Its columns in order.</summary>
     public required IReadOnlyList<SwitchoverColumn> Columns { get; init; }
 
-    /// <summary>Columns that identify a row: of the replica identity index when one was chosen, else of the primary key; empty when there is
-    /// neither.</summary>
+    /// <summary>Columns that identify a row: of the replica identity index when one was chosen, else of the primary key; empty when there
+    /// is neither.</summary>
     public required IReadOnlyList<string> Key { get; init; }
 
-    /// <summary>For each column of <see cref="Key"/> the schema of the operators that compare it: an extension's type has its own.</summary>
+    /// <summary>
+    /// For each column of <see cref="Key"/> the schema of the operators that compare it: an extension's type has its own.
+    /// </summary>
     public IReadOnlyList<string> KeyOperatorSchemas { get; init; } = [];
 
     /// <summary>pg_class.relreplident: d, n, f or i.</summary>
@@ -58,7 +60,9 @@ internal sealed record SwitchoverTable
     /// <summary>The partitioned table it is a leaf of, and its bounds; empty when it is none.</summary>
     public string PartitionBound { get; init; } = "";
 
-    /// <summary>For a table of an extension the WHERE clause, which may be empty, of the rows that the extension did not bring; else null.</summary>
+    /// <summary>
+    /// For a table of an extension the WHERE clause, which may be empty, of the rows that the extension did not bring; else null.
+    /// </summary>
     public string? UsersRows { get; init; }
 
     /// <summary>True when CREATE EXTENSION makes it, and may fill it.</summary>
@@ -70,7 +74,9 @@ internal sealed record SwitchoverTable
     /// <summary>True when its primary key is deferrable, and so does not identify a row at every moment.</summary>
     public bool HasDeferrableKey { get; init; }
 
-    /// <summary>Lower ones get their rows first: PostGIS looks into its own table for each value that it takes, and a check may look into any.</summary>
+    /// <summary>
+    /// Lower ones get their rows first: PostGIS looks into its own table for each value that it takes, and a check may look into any.
+    /// </summary>
     public int FillOrder => OfExtension ? 0 : HasMutableCheck ? 2 : 1;
 
     /// <summary>Rows by the server's statistics; -1 when it has none.</summary>

@@ -4,8 +4,9 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Keeps what was set for applications, by server, database or role, out of the sessions of a switchover. By statements, because PgBouncer refuses options
-/// at the start; and not behind a pooler that shares its backends, where applications would inherit them. Preflight refuses such a pooler.
+/// Keeps what was set for applications, by server, database or role, out of the sessions of a switchover. By statements, because PgBouncer
+/// refuses options at the start; and not behind a pooler that shares its backends, where applications would inherit them. Preflight refuses
+/// such a pooler.
 /// </summary>
 /// <param name="connectionString">Leads where the sessions lead.</param>
 internal sealed class SessionDefaults(string connectionString)
@@ -25,8 +26,10 @@ internal sealed class SessionDefaults(string connectionString)
 
     private static readonly (string Name, string Value, int Since)[] Settings =
     [
-        ("statement_timeout", "0", 0), ("transaction_timeout", "0", 17), ("lock_timeout", "0", 0), ("idle_in_transaction_session_timeout", "0", 0),
-        ("idle_session_timeout", "0", 14), ("default_transaction_isolation", "read committed", 0), ("default_transaction_deferrable", "off", 0),
+        ("statement_timeout", "0", 0), ("transaction_timeout", "0", 17), ("lock_timeout", "0", 0),
+        ("idle_in_transaction_session_timeout", "0", 0),
+        ("idle_session_timeout", "0", 14), ("default_transaction_isolation", "read committed", 0),
+        ("default_transaction_deferrable", "off", 0),
         ("DateStyle", "ISO", 0), ("IntervalStyle", "postgres", 0), ("extra_float_digits", "3", 0), ("standard_conforming_strings", "on", 0),
         ("array_nulls", "on", 0), ("quote_all_identifiers", "off", 0), ("exit_on_error", "off", 0),
     ];
@@ -41,11 +44,13 @@ internal sealed class SessionDefaults(string connectionString)
             .Prepend(uri.Options).Append("-c search_path=pg_catalog")).Trim();
 
     /// <summary>The same for the server behind a data source; behind a pooler only the URI's own.</summary>
-    internal static async Task<string?> OptionsAsync(NpgsqlDataSource database, LibpqUri uri, bool asReplica, CancellationToken cancellationToken)
+    internal static async Task<string?> OptionsAsync(
+        NpgsqlDataSource database, LibpqUri uri, bool asReplica, CancellationToken cancellationToken)
     {
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        var replica = asReplica && await Sql.ScalarAsync(connection, "SHOW session_replication_role", cancellationToken).ConfigureAwait(false) == "replica";
+        var replica = asReplica
+            && await Sql.ScalarAsync(connection, "SHOW session_replication_role", cancellationToken).ConfigureAwait(false) == "replica";
         return await IsRelayedAsync(connection, cancellationToken).ConfigureAwait(false)
             ? uri.Options
             : Options(uri, connection.PostgreSqlVersion.Major) + (replica ? " -c session_replication_role=replica" : "");
@@ -53,10 +58,14 @@ internal sealed class SessionDefaults(string connectionString)
 
     /// <summary>A pooler answers a login with a process id of its own.</summary>
     internal static async Task<bool> IsRelayedAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        await Sql.ScalarAsync(connection, Pid, cancellationToken).ConfigureAwait(false) != connection.ProcessID.ToString(CultureInfo.InvariantCulture);
+        await Sql.ScalarAsync(connection, Pid, cancellationToken).ConfigureAwait(false) != connection.ProcessID.ToString(
+            CultureInfo.InvariantCulture);
 
-    /// <summary>A pooler per transaction gives the first connection's idle backend to the second, and then another one to the first.</summary>
-    internal static async Task<bool> ShareBackendsAsync(NpgsqlConnection first, NpgsqlConnection second, CancellationToken cancellationToken)
+    /// <summary>
+    /// A pooler per transaction gives the first connection's idle backend to the second, and then another one to the first.
+    /// </summary>
+    internal static async Task<bool> ShareBackendsAsync(
+        NpgsqlConnection first, NpgsqlConnection second, CancellationToken cancellationToken)
     {
         var before = await Sql.ScalarAsync(first, Pid, cancellationToken).ConfigureAwait(false);
         for (var round = 0; round < Rounds; round++)
@@ -84,7 +93,9 @@ internal sealed class SessionDefaults(string connectionString)
             {
                 _keepsSessions = true;
                 var known = Settings.Where(s => s.Since <= connection.PostgreSqlVersion.Major);
-                await Sql.ExecuteAsync(connection, string.Concat(known.Select(s => $"SET {s.Name} = '{s.Value}'; ")) + Adjusted, budget.Token).ConfigureAwait(false);
+                await Sql.ExecuteAsync(
+                    connection, string.Concat(known.Select(s => $"SET {s.Name} = '{s.Value}'; ")) + Adjusted, budget.Token)
+                    .ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException e)

@@ -14,11 +14,13 @@ internal static class Sql
         return await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    internal static Task<int> ExecuteAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
+    internal static Task<int> ExecuteAsync(
+        NpgsqlDataSource source, string sql, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
         OnAsync(source, connection => ExecuteAsync(connection, sql, cancellationToken, parameters), cancellationToken);
 
     /// <summary>Runs statements in one round trip.</summary>
-    internal static async Task<int> ExecuteAsync(NpgsqlConnection connection, IEnumerable<string> statements, CancellationToken cancellationToken)
+    internal static async Task<int> ExecuteAsync(
+        NpgsqlConnection connection, IEnumerable<string> statements, CancellationToken cancellationToken)
     {
         var batch = new NpgsqlBatch(connection);
         await using var guard = batch.ConfigureAwait(false);
@@ -43,17 +45,19 @@ internal static class Sql
     }
 
     /// <summary>Whether a table, named as schema.table without quotes, exists and can be read.</summary>
-    internal static Task<bool> HasTableAsync(NpgsqlConnection connection, string table, CancellationToken cancellationToken) => ScalarAsync<bool>(
-        connection,
+    internal static Task<bool> HasTableAsync(NpgsqlConnection connection, string table, CancellationToken cancellationToken) =>
+        ScalarAsync<bool>(
+            connection,
         """
         SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
           WHERE (n.nspname, c.relname) = (@schema::name, @name::name) AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))
         """,
-        cancellationToken, ("schema", table.Split('.')[0]), ("name", table.Split('.')[1]));
+            cancellationToken, ("schema", table.Split('.')[0]), ("name", table.Split('.')[1]));
 
     /// <summary>Reads the rows of one or more queries.</summary>
     internal static async Task<List<T>> QueryAsync<T>(
-        NpgsqlConnection connection, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken, params (string, object?)[] parameters)
+        NpgsqlConnection connection, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken,
+        params (string, object?)[] parameters)
     {
         using var command = Command(connection, sql, parameters);
         var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
@@ -72,16 +76,19 @@ internal static class Sql
     }
 
     internal static Task<List<T>> QueryAsync<T>(
-        NpgsqlDataSource source, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
+        NpgsqlDataSource source, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken,
+        params (string, object?)[] parameters) =>
         OnAsync(source, connection => QueryAsync(connection, sql, read, cancellationToken, parameters), cancellationToken);
 
     /// <summary>The one value of a query.</summary>
-    internal static async Task<T> ScalarAsync<T>(NpgsqlConnection connection, string sql, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
+    internal static async Task<T> ScalarAsync<T>(
+        NpgsqlConnection connection, string sql, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
         (await QueryAsync(connection, sql, row => row.GetFieldValue<T>(0), cancellationToken, parameters).ConfigureAwait(false))[0];
 
     /// <summary>First column of the first row as text; null when there is none.</summary>
     internal static async Task<string?> ScalarAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken) =>
-        (await QueryAsync(connection, sql, row => row.IsDBNull(0) ? null : Text(row), cancellationToken).ConfigureAwait(false)).FirstOrDefault();
+        (await QueryAsync(connection, sql, row => row.IsDBNull(0) ? null : Text(row), cancellationToken).ConfigureAwait(false))
+            .FirstOrDefault();
 
     internal static Task<string?> ScalarAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken) =>
         OnAsync(source, connection => ScalarAsync(connection, sql, cancellationToken), cancellationToken);
@@ -91,7 +98,8 @@ internal static class Sql
         QueryAsync(source, sql, Text, cancellationToken);
 
     /// <summary>Borrows a connection for one call.</summary>
-    internal static async Task<T> OnAsync<T>(NpgsqlDataSource source, Func<NpgsqlConnection, Task<T>> use, CancellationToken cancellationToken)
+    internal static async Task<T> OnAsync<T>(
+        NpgsqlDataSource source, Func<NpgsqlConnection, Task<T>> use, CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
@@ -107,15 +115,21 @@ internal static class Sql
 
     internal static string TextArray(IEnumerable<string> texts) => $"ARRAY[{string.Join(", ", texts.Select(TableName.Literal))}]::text[]";
 
-    internal static string EncodingOf(NpgsqlConnection connection) => connection.PostgresParameters.GetValueOrDefault("server_encoding", "UTF8");
+    internal static string EncodingOf(NpgsqlConnection connection) =>
+        connection.PostgresParameters.GetValueOrDefault("server_encoding", "UTF8");
 
     /// <summary>The server's major version.</summary>
     internal static async Task<int> MajorAsync(NpgsqlDataSource source, CancellationToken cancellationToken) =>
-        int.Parse((await ScalarAsync(source, "SHOW server_version_num", cancellationToken).ConfigureAwait(false))!, CultureInfo.InvariantCulture) / 10000;
+        int.Parse(
+            (await ScalarAsync(source, "SHOW server_version_num", cancellationToken).ConfigureAwait(false))!,
+            CultureInfo.InvariantCulture) / 10000;
 
-    internal static bool IsSuperuser(NpgsqlConnection connection) => connection.PostgresParameters.GetValueOrDefault("is_superuser") == "on";
+    internal static bool IsSuperuser(NpgsqlConnection connection) =>
+        connection.PostgresParameters.GetValueOrDefault("is_superuser") == "on";
 
-    /// <summary>A statement that keeps those after it in its transaction, and their passwords, out of the server's log. Only a superuser can.</summary>
+    /// <summary>
+    /// A statement that keeps those after it in its transaction, and their passwords, out of the server's log. Only a superuser can.
+    /// </summary>
     internal static string Unlogged(NpgsqlConnection connection) => !IsSuperuser(connection) ? "" : """
         SELECT set_config(name, value, true) FROM (VALUES ('log_min_error_statement', 'panic'), ('log_statement', 'none'), ('log_min_duration_statement', '-1')) AS quiet (name, value);
         """;

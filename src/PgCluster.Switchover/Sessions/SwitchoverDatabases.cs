@@ -33,11 +33,13 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
     public NpgsqlDataSource Target { get; }
 
     /// <summary>Whether both are on one running server. A system identifier does not tell: a copy of a server has the same.</summary>
-    public Task<bool> AreOnOneServerAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Comparing the servers", async () =>
-    {
-        const string Server = "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_setting('port')";
-        return await Sql.ScalarAsync(Source, Server, cancellationToken).ConfigureAwait(false) == await Sql.ScalarAsync(Target, Server, cancellationToken).ConfigureAwait(false);
-    });
+    public Task<bool> AreOnOneServerAsync(CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync("Comparing the servers", async () =>
+        {
+            const string Server = "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_setting('port')";
+            return await Sql.ScalarAsync(Source, Server, cancellationToken)
+                .ConfigureAwait(false) == await Sql.ScalarAsync(Target, Server, cancellationToken).ConfigureAwait(false);
+        });
 
     public async ValueTask DisposeAsync()
     {
@@ -46,7 +48,8 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
     }
 
     /// <summary>The server that connections lead to now: of several, the primary.</summary>
-    internal static Task<(string Host, int Port)> ServerOfAsync(LibpqUri uri, NpgsqlDataSource database, CancellationToken cancellationToken) =>
+    internal static Task<(string Host, int Port)> ServerOfAsync(
+        LibpqUri uri, NpgsqlDataSource database, CancellationToken cancellationToken) =>
         uri.Servers is [var only] ? Task.FromResult(only) : SwitchoverSession.GuardAsync(
             "Finding the primary", () => Sql.OnAsync(database, c => Task.FromResult((c.Host!.Trim('[', ']'), c.Port)), cancellationToken));
 
@@ -98,6 +101,8 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
         // A reset would bring the application's defaults back.
         settings.NoResetOnClose = true;
         return Builder(settings.ConnectionString).UsePhysicalConnectionInitializer(
-            _ => throw new NotSupportedException("sessions of a switchover are opened asynchronously"), new SessionDefaults(settings.ConnectionString).ApplyAsync).Build();
+            _ => throw new NotSupportedException("sessions of a switchover are opened asynchronously"),
+            new SessionDefaults(settings.ConnectionString).ApplyAsync)
+            .Build();
     }
 }

@@ -3,8 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// What a switchover keeps inside a database: schema pgcluster_switchover with state (one row: who is in charge), log (the messages) and marker. Made and
-/// removed with nothing more than CREATE on the database; PostgreSQL 12 and newer.
+/// What a switchover keeps inside a database: schema pgcluster_switchover with state (one row: who is in charge), log (the messages) and
+/// marker. Made and removed with nothing more than CREATE on the database; PostgreSQL 12 and newer.
 /// </summary>
 internal static class SwitchoverObjects
 {
@@ -31,7 +31,8 @@ internal static class SwitchoverObjects
             at timestamptz not null default now());
         """;
 
-    // The roles that could dump the database before: its owner, and those that can read every row of every table. Members inherit the grant.
+    // The roles that could dump the database before: its owner, and those that can read every row of every table. Members inherit the
+    // grant.
     private const string Share = """
         with tables as (select c.* from pg_class c join pg_namespace n on n.oid = c.relnamespace
           where relkind in ('r', 'p') and nspname !~ '^pg_' and nspname not in ('information_schema', 'pgcluster_switchover')),
@@ -80,17 +81,21 @@ internal static class SwitchoverObjects
     public static async Task<SwitchoverStateRow?> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         // Asked first, and apart: a missing table would break the caller's transaction and stand in the server's log as an error.
-        var there = await Sql.ScalarAsync<bool>(connection, "select to_regclass('pgcluster_switchover.state') is not null", cancellationToken).ConfigureAwait(false);
+        var there =
+            await Sql.ScalarAsync<bool>(connection, "select to_regclass('pgcluster_switchover.state') is not null", cancellationToken)
+                .ConfigureAwait(false);
         return !there ? null : (await Sql.QueryAsync(
             connection, "select current_state, db_id, run_id, definition::text from pgcluster_switchover.state",
             row => new SwitchoverStateRow(
-                SwitchoverSql.ToPointer(row.GetString(0)), row.GetGuid(1), row.IsDBNull(2) ? null : row.GetGuid(2), row.IsDBNull(3) ? null : row.GetString(3)),
+                SwitchoverSql.ToPointer(row.GetString(0)), row.GetGuid(1), row.IsDBNull(2) ? null : row.GetGuid(2),
+                row.IsDBNull(3) ? null : row.GetString(3)),
             cancellationToken).ConfigureAwait(false)).FirstOrDefault();
     }
 
     /// <summary>Moves the pointer, in the caller's transaction when there is one.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: it does not stand where it should.</exception>
-    public static async Task MoveAsync(NpgsqlConnection connection, SwitchoverPointer from, SwitchoverPointer to, CancellationToken cancellationToken)
+    public static async Task MoveAsync(
+        NpgsqlConnection connection, SwitchoverPointer from, SwitchoverPointer to, CancellationToken cancellationToken)
     {
         var (was, next) = (SwitchoverSql.NameOf(from), SwitchoverSql.NameOf(to));
         var move = $"update pgcluster_switchover.state set current_state = '{next}', changed_at = now() where current_state = '{was}'";
@@ -101,14 +106,18 @@ internal static class SwitchoverObjects
     }
 
     /// <summary>Sets what is to be moved, and under which run.</summary>
-    public static Task<int> DefineAsync(NpgsqlConnection connection, Guid? runId, string? definition, CancellationToken cancellationToken) => Sql.ExecuteAsync(
-        connection, "update pgcluster_switchover.state set run_id = @run, definition = @definition::jsonb, changed_at = now()", cancellationToken,
-        ("run", runId), ("definition", definition));
+    public static Task<int> DefineAsync(
+        NpgsqlConnection connection, Guid? runId, string? definition, CancellationToken cancellationToken) => Sql.ExecuteAsync(
+            connection, "update pgcluster_switchover.state set run_id = @run, definition = @definition::jsonb, changed_at = now()",
+            cancellationToken,
+            ("run", runId), ("definition", definition));
 
     /// <summary>Connections to this database by their application_name, this one included.</summary>
-    public static Task<List<ObservedConnection>> ReadConnectionsAsync(NpgsqlConnection connection, bool isNext, CancellationToken cancellationToken) =>
+    public static Task<List<ObservedConnection>> ReadConnectionsAsync(
+        NpgsqlConnection connection, bool isNext, CancellationToken cancellationToken) =>
         Sql.QueryAsync(
-            connection, "select coalesce(application_name, ''), count(*)::int from pg_stat_activity where datname = current_database() group by 1",
+            connection,
+            "select coalesce(application_name, ''), count(*)::int from pg_stat_activity where datname = current_database() group by 1",
             row => new ObservedConnection(row.GetString(0), isNext, row.GetInt32(1)), cancellationToken);
 }
 
@@ -123,7 +132,9 @@ internal sealed record SwitchoverStateRow(SwitchoverPointer Pointer, Guid DbId, 
 
     internal SwitchoverDefinition? Defined => SwitchoverDefinition.FromJson(Definition);
 
-    /// <summary>True when it counts as left although it takes writes: a rollback has opened it, and has not flipped the other pointer.</summary>
+    /// <summary>
+    /// True when it counts as left although it takes writes: a rollback has opened it, and has not flipped the other pointer.
+    /// </summary>
     internal bool IsOpenedEarly { get; private init; }
 
     internal SwitchoverStateRow Beside(SwitchoverStateRow other) =>
@@ -153,6 +164,7 @@ internal static class SwitchoverSql
         "idle" => SwitchoverPointer.Idle,
         "in_progress" => SwitchoverPointer.InProgress,
         "use_next_db" => SwitchoverPointer.UseNextDb,
-        _ => throw new PgClusterException(Reason.InvalidConfiguration, $"{Schema}.state holds '{name}', which no version of PgCluster writes."),
+        _ => throw new PgClusterException(
+            Reason.InvalidConfiguration, $"{Schema}.state holds '{name}', which no version of PgCluster writes."),
     };
 }

@@ -36,7 +36,8 @@ internal static class SwitchoverSession
     /// <param name="connection">Where.</param>
     /// <param name="snapshot">An exported snapshot to read at; null for its own.</param>
     /// <param name="readOnly">False when it also purges the change log.</param>
-    internal static Task BeginReadAsync(NpgsqlConnection connection, string? snapshot, bool readOnly, CancellationToken cancellationToken) =>
+    internal static Task BeginReadAsync(
+        NpgsqlConnection connection, string? snapshot, bool readOnly, CancellationToken cancellationToken) =>
         Sql.ExecuteAsync(
             connection,
             [
@@ -52,7 +53,9 @@ internal static class SwitchoverSession
     internal static Task PinAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
         Sql.ExecuteAsync(connection, [FullNames, .. _exactText, .. _byIndex], cancellationToken);
 
-    /// <summary>Begins a transaction that writes rows as they are: no foreign key is checked and no trigger of the application fires.</summary>
+    /// <summary>
+    /// Begins a transaction that writes rows as they are: no foreign key is checked and no trigger of the application fires.
+    /// </summary>
     /// <param name="connection">Where.</param>
     /// <param name="durable">True when its commit must survive a crash of the server.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: the role may not.</exception>
@@ -76,15 +79,17 @@ internal static class SwitchoverSession
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"Role {connection.UserName} may not set session_replication_role on {Where(connection)}: it has to be a superuser there or, "
+                $"Role {connection.UserName} may not set session_replication_role on {Where(connection)}: "
+                + $"it has to be a superuser there or, "
                 + "from PostgreSQL 15 on, be given GRANT SET ON PARAMETER session_replication_role.",
                 e);
         }
     }
 
     /// <summary>
-    /// Reads tables of the application inside of a transaction, and gives their locks back. A session that kept them while it, or another one of ours, waits
-    /// behind a TRUNCATE that itself waits for them would cost the application a deadlock, or all of us a wait that the server does not see.
+    /// Reads tables of the application inside of a transaction, and gives their locks back. A session that kept them while it, or another
+    /// one of ours, waits behind a TRUNCATE that itself waits for them would cost the application a deadlock, or all of us a wait that the
+    /// server does not see.
     /// </summary>
     /// <param name="connection">In a transaction. What <paramref name="read"/> writes there is undone.</param>
     /// <param name="read">Reads.</param>
@@ -92,7 +97,8 @@ internal static class SwitchoverSession
     {
         await Sql.ExecuteAsync(connection, "SAVEPOINT pgcluster_read", cancellationToken).ConfigureAwait(false);
         await read().ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, ["ROLLBACK TO SAVEPOINT pgcluster_read", "RELEASE SAVEPOINT pgcluster_read"], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, ["ROLLBACK TO SAVEPOINT pgcluster_read", "RELEASE SAVEPOINT pgcluster_read"], cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>Host, port and database as they stand in messages.</summary>
@@ -114,16 +120,19 @@ internal static class SwitchoverSession
     }
 
     /// <summary>The product's error for one of the driver. Classes 22 and 23 are about what a row holds.</summary>
-    internal static PgClusterException Failure(string what, Exception cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
-        ? new(
-            Reason.DataRejected,
-            $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target"
-                + $"\n{data.Detail ?? data.Where}".TrimEnd(),
-            cause)
-        : new(
-            cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } ? Reason.PreflightFailed : Reason.PostgresUnavailable,
-            cause is PostgresException server
-                ? Invariant($"{what} failed: {server.SqlState} {server.MessageText}")
-                : $"{what} failed: {DriverError.Describe(cause)}",
-            cause);
+    internal static PgClusterException Failure(string what, Exception cause) =>
+        cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
+            ? new(
+                Reason.DataRejected,
+                $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target"
+                    + $"\n{data.Detail ?? data.Where}".TrimEnd(),
+                cause)
+            : new(
+                cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege }
+                    ? Reason.PreflightFailed
+                    : Reason.PostgresUnavailable,
+                cause is PostgresException server
+                    ? Invariant($"{what} failed: {server.SqlState} {server.MessageText}")
+                    : $"{what} failed: {DriverError.Describe(cause)}",
+                cause);
 }

@@ -71,12 +71,18 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         var standby = await lab.StandbyAsync();
         var (data, log) = (Path.Combine(lab.Info.Path, "elsewhere"), Path.Combine(lab.Info.Path, ".profile"));
 
-        await lab.Store.PutAsync(StoreKeys.Members + "pg09", new MemberRecord { Host = "all trust\n#", Agent = "127.0.0.1:1", Http = "127.0.0.1:2" }.ToJson(), null, Token);
-        await Poll.UntilAsync("the agent names it", () => lab.LogOf("agent-" + standby).Contains("/members/pg09 in etcd is left out: its host", StringComparison.Ordinal));
+        await lab.Store.PutAsync(
+            StoreKeys.Members + "pg09", new MemberRecord { Host = "all trust\n#", Agent = "127.0.0.1:1", Http = "127.0.0.1:2" }.ToJson(),
+            null, Token);
+        await Poll.UntilAsync(
+            "the agent names it",
+            () => lab.LogOf("agent-" + standby).Contains("/members/pg09 in etcd is left out: its host", StringComparison.Ordinal));
         Assert.Equal(["pg01", "pg02"], await lab.Cluster.GetNodeNamesAsync(Token));
 
-        await lab.Store.PutAsync(StoreKeys.Members + standby, new MemberRecord { DataDirectory = data, LogFile = log }.ToJson(), null, Token);
-        await Poll.UntilAsync("the agent names them", () => lab.LogOf("agent-" + standby).Contains("etcd names data_directory", StringComparison.Ordinal));
+        await lab.Store.PutAsync(
+            StoreKeys.Members + standby, new MemberRecord { DataDirectory = data, LogFile = log }.ToJson(), null, Token);
+        await Poll.UntilAsync(
+            "the agent names them", () => lab.LogOf("agent-" + standby).Contains("etcd names data_directory", StringComparison.Ordinal));
         await lab.StandbyAsync();
         await lab.EndPostmasterAsync(standby, UnixSignal.Kill);
         await lab.StandbyAsync();
@@ -87,7 +93,8 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     public async Task A_password_among_the_arguments_is_warned_of_and_a_password_file_does_in_its_place()
     {
         var server = $"127.0.0.1:{lab.PortOf(await lab.PrimaryAsync())}";
-        var password = File.ReadLines(lab.Config.Postgres.PasswordFile).Select(line => line.Split(':')).Single(fields => fields[3] == "postgres")[4];
+        var password = File.ReadLines(lab.Config.Postgres.PasswordFile).Select(line => line.Split(':'))
+            .Single(fields => fields[3] == "postgres")[4];
 
         var among = await DefineAsync("postgres:" + password, "/dev/null");
         var byFile = await DefineAsync("postgres", lab.Config.Postgres.PasswordFile);
@@ -99,7 +106,12 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         Assert.NotEqual(0, without.ExitCode);
 
         Task<ProgramResult> DefineAsync(string login, string file) => ProgramRunner.RunAsync(
-            new(TestAgent.Path, ["switchover", "define", "--source", $"postgresql://{login}@{server}/app", "--target", $"postgresql://{login}@{server}/postgres"])
+            new(
+                TestAgent.Path,
+                [
+                    "switchover", "define", "--source", $"postgresql://{login}@{server}/app", "--target",
+                    $"postgresql://{login}@{server}/postgres"
+                ])
             {
                 Environment = new Dictionary<string, string?> { ["PGPASSFILE"] = file, ["PGPASSWORD"] = null },
             },
@@ -146,7 +158,9 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         await lab.StandbyAsync();
         var (agent, server, term) = (lab.Process("agent-" + name), lab.Postmaster(name), await TermAsync());
         await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand("prlimit", [$"--pid={agent.Pid}", $"--nofile={ConnectionLimit.Most + 800}"]) { Account = GuardedLab.Account }, Reason.Internal, Poll.Budget, TimeProvider.System, Token);
+            new ProgramCommand(
+                "prlimit", [$"--pid={agent.Pid}", $"--nofile={ConnectionLimit.Most + 800}"]) { Account = GuardedLab.Account },
+            Reason.Internal, Poll.Budget, TimeProvider.System, Token);
         List<Socket> sockets = [];
         try
         {
@@ -163,17 +177,23 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
             sockets.ForEach(socket => socket.Dispose());
         }
 
-        await Poll.UntilAsync("there is room again", async () => await Record.ExceptionAsync(() => AskAsync(client => client.GetStatusAsync(new GetStatusRequest(), cancellationToken: Token))) is null);
-        var tooLong = await Assert.ThrowsAsync<RpcException>(() => AskAsync(client => client.AdjustRolesAsync(new AdjustRolesRequest { Why = new string('x', 5 << 20) }, cancellationToken: Token)));
+        await Poll.UntilAsync("there is room again", async () => await Record.ExceptionAsync(
+            () => AskAsync(client => client.GetStatusAsync(new GetStatusRequest(), cancellationToken: Token))) is null);
+        var tooLong = await Assert.ThrowsAsync<RpcException>(() => AskAsync(
+            client => client.AdjustRolesAsync(new AdjustRolesRequest { Why = new string('x', 5 << 20) }, cancellationToken: Token)));
         Assert.Equal(StatusCode.ResourceExhausted, tooLong.StatusCode);
         Assert.Equal((true, true, term), (agent.IsRunning, server.IsRunning, await TermAsync()));
-        Assert.InRange(lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Connections are refused", StringComparison.Ordinal)), 1, 5);
+        Assert.InRange(
+            lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Connections are refused", StringComparison.Ordinal)), 1, 5);
 
-        async Task<string?> TermAsync() => LeaderHeartbeat.FromJson((await lab.Store.GetAsync(StoreKeys.LeaderHeartbeat, Token))?.Value)?.Term;
+        async Task<string?> TermAsync() =>
+            LeaderHeartbeat.FromJson((await lab.Store.GetAsync(StoreKeys.LeaderHeartbeat, Token))?.Value)?.Term;
 
         async Task AskAsync<T>(Func<NodeAgent.NodeAgentClient, AsyncUnaryCall<T>> call)
         {
-            using var channel = GrpcConnection.Open(new Uri($"https://{address}"), new GrpcConnectionOptions { Tls = lab.People.Client with { CaFile = lab.Config.Tls.CaFile } });
+            using var channel = GrpcConnection.Open(
+                new Uri($"https://{address}"),
+                new GrpcConnectionOptions { Tls = lab.People.Client with { CaFile = lab.Config.Tls.CaFile } });
             await call(new NodeAgent.NodeAgentClient(channel));
         }
 
@@ -181,7 +201,8 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         {
             for (var i = 0; i < count; i++)
             {
-                sockets.Add(new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(true, 0) });
+                sockets.Add(new Socket(
+                    AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(true, 0) });
                 sockets[^1].Bind(new IPEndPoint(IPAddress.Parse(from), 0));
                 await sockets[^1].ConnectAsync(IPAddress.Loopback, address.Port, Token);
             }

@@ -6,7 +6,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Access;
 
-/// <summary>Two nodes under TLS, whose commits wait for nobody, and two operators: "client" may accept the loss of commits, "scraper" may not.</summary>
+/// <summary>
+/// Two nodes under TLS, whose commits wait for nobody, and two operators: "client" may accept the loss of commits, "scraper" may not.
+/// </summary>
 public sealed class GuardedLab : ClusterLab
 {
     public TestCertificates People { get; } = new();
@@ -17,11 +19,17 @@ public sealed class GuardedLab : ClusterLab
 
     protected override bool Tls => true;
 
-    protected override Dictionary<string, string> Settings => new() { ["failover.mode"] = "manual", ["leader.ttl"] = "10s", ["failover.health_check_timeout"] = "8s" };
+    protected override Dictionary<string, string> Settings =>
+        new() { ["failover.mode"] = "manual", ["leader.ttl"] = "10s", ["failover.health_check_timeout"] = "8s" };
 
     /// <summary>The cluster with the certificate of one of <see cref="People"/>, and perhaps another idea of who may lose data.</summary>
     internal ClusterConnection As(GrpcTlsOptions who, string mayLoseData = "client") => ClusterConnection.Open(
-        Info.ConfigFile, new Dictionary<string, string> { ["tls.cert_file"] = who.CertFile!, ["tls.key_file"] = who.KeyFile!, ["tls.data_loss_operators"] = mayLoseData });
+        Info.ConfigFile, new Dictionary<string, string>
+        {
+            ["tls.cert_file"] = who.CertFile!,
+            ["tls.key_file"] = who.KeyFile!,
+            ["tls.data_loss_operators"] = mayLoseData
+        });
 
     public string LogOf(string process) => File.ReadAllText(Info.Processes.Single(p => p.Name == process).LogFile);
 
@@ -30,7 +38,11 @@ public sealed class GuardedLab : ClusterLab
     {
         await WaitUntilLedAsync();
         string? standby = null;
-        await Poll.UntilAsync("a failover may run", async () => (standby = (await Cluster.PrepareAsync(await ToOtherAsync(), Token)).Plan is { Steps.Count: > 0 } plan ? plan.To : null) is not null);
+        await Poll.UntilAsync(
+            "a failover may run",
+            async () => (standby = (await Cluster.PrepareAsync(await ToOtherAsync(), Token)).Plan is { Steps.Count: > 0 } plan
+                ? plan.To
+                : null) is not null);
         return standby!;
 
         async Task<FailoverRequest> ToOtherAsync() => new() { Target = await PrimaryAsync() == "pg01" ? "pg02" : "pg01" };
@@ -42,7 +54,8 @@ public sealed class GuardedLab : ClusterLab
         People.Dispose();
     }
 
-    private protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new Launcher(this), () => PlaygroundPrograms.Find());
+    private protected override PlaygroundManager MakeManager() =>
+        new(null, TimeProvider.System, _ => new Launcher(this), () => PlaygroundPrograms.Find());
 
     private sealed class Launcher(GuardedLab lab) : IPlaygroundLauncher
     {
@@ -56,10 +69,15 @@ public sealed class GuardedLab : ClusterLab
         {
             File.AppendAllText(PlaygroundAccess.Certificates(run.Paths).CaFile, "\n" + File.ReadAllText(lab.People.CaFile));
             run.Write(run.Paths.Config, PlaygroundFiles.ClusterToml(
-                run.State, run.Paths, run.Programs, new Dictionary<string, string>(lab.Settings) { ["tls.operators"] = "client,scraper", ["tls.data_loss_operators"] = "client" }));
+                run.State, run.Paths, run.Programs, new Dictionary<string, string>(lab.Settings)
+                {
+                    ["tls.operators"] = "client,scraper",
+                    ["tls.data_loss_operators"] = "client"
+                }));
             return _agents.LaunchAsync(run, cancellationToken);
         }
 
-        public Task<string?> FindMissingAsync(PlaygroundRun run, CancellationToken cancellationToken) => _agents.FindMissingAsync(run, cancellationToken);
+        public Task<string?> FindMissingAsync(PlaygroundRun run, CancellationToken cancellationToken) =>
+            _agents.FindMissingAsync(run, cancellationToken);
     }
 }

@@ -20,7 +20,11 @@ public sealed class PasswordArgumentTests(PublishingServers servers)
         await holdsTheRunUp.ExecuteNonQueryAsync(token);
 
         using var run = ProgramRunner.Start(new(
-            TestAgent.Path, ["switchover", "start", "--reason", "Käse", "--source", $"{move.Options.SourceUri}?password=hush", "--target", move.Options.TargetUri, "--yes"]));
+            TestAgent.Path,
+            [
+                "switchover", "start", "--reason", "Käse", "--source", $"{move.Options.SourceUri}?password=hush", "--target",
+                move.Options.TargetUri, "--yes"
+            ]));
         var warning = await run.StandardError.ReadLineAsync(token);
         var listed = await File.ReadAllTextAsync($"/proc/{run.Id}/cmdline", token);
         await writer.CloseAsync();

@@ -70,7 +70,8 @@ public sealed class RootTests : IAsyncDisposable
         await File.WriteAllTextAsync(template, "[pgbouncer]\nignore_startup_parameters = extra_float_digits\n", Token);
         var config = File.CreateSymbolicLink(Path.Combine(_lab.Root, "pgbouncer.ini"), _secret).FullName;
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => new PoolerTemplate(template, config, null).WriteAsync(new PoolerTarget(new PrimaryAddress("127.0.0.1", 1)), Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => new PoolerTemplate(template, config, null).WriteAsync(new PoolerTarget(new PrimaryAddress("127.0.0.1", 1)), Token));
 
         Assert.Contains("poolers.config_file", error.Message, StringComparison.Ordinal);
         AssertUntouched();
@@ -82,7 +83,8 @@ public sealed class RootTests : IAsyncDisposable
         PrivateDirectory.Create(Path.Combine(_lab.Root, "it", "proxy-app"), PostgresLab.Account);
         var config = new ClusterConfig { Name = "it", Agent = new AgentConfig { HandoffDirectory = _lab.Root } };
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => DaemonHandoff.StartAsync(config, "proxy-app", false, TimeProvider.System, NullLogger<DaemonHandoff>.Instance, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => DaemonHandoff.StartAsync(config, "proxy-app", false, TimeProvider.System, NullLogger<DaemonHandoff>.Instance, Token));
 
         Assert.Contains("belongs to user", error.Message, StringComparison.Ordinal);
     }

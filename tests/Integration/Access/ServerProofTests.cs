@@ -29,7 +29,8 @@ public sealed class ServerProofTests : IAsyncDisposable
     public async Task A_server_elsewhere_gets_a_login_only_in_the_ways_that_are_allowed()
     {
         var options = await StartAsync("host all plain all password\nhost all scram all scram-sha-256\n");
-        await PostgresLab.QueryAsync(options, "CREATE ROLE plain SUPERUSER LOGIN PASSWORD 'hush'; CREATE ROLE scram SUPERUSER LOGIN PASSWORD 'hush'");
+        await PostgresLab.QueryAsync(
+            options, "CREATE ROLE plain SUPERUSER LOGIN PASSWORD 'hush'; CREATE ROLE scram SUPERUSER LOGIN PASSWORD 'hush'");
         var passwords = Path.Combine(_lab.Root, "pgpass");
         await File.WriteAllTextAsync(passwords, "*:*:*:*:hush\n", Token);
 
@@ -48,7 +49,8 @@ public sealed class ServerProofTests : IAsyncDisposable
             foreach (var user in new[] { "postgres", "plain", "scram" })
             {
                 var link = new UpstreamLink(
-                    options with { User = user, Password = "hush", Proof = ServerProof.Of(config) }, new UpstreamAddress("pg01", options.Host, options.Port), primaryConnectionInfo);
+                    options with { User = user, Password = "hush", Proof = ServerProof.Of(config) },
+                    new UpstreamAddress("pg01", options.Host, options.Port), primaryConnectionInfo);
                 var refusal = await Record.ExceptionAsync(() => link.ReadListenAddressesAsync(Token));
                 Assert.True(refusal is null or NpgsqlException, refusal?.ToString());
                 users.AddRange(refusal is null ? [user] : []);
@@ -56,9 +58,22 @@ public sealed class ServerProofTests : IAsyncDisposable
                 {
                     // Cmdlets and observers do as the agent does.
                     await using var probe = new ServerProbe(
-                        new ClusterConfig { Name = "it", Postgres = config with { User = user, PasswordFile = passwords, ConnectTimeout = options.ConnectTimeout } }, TimeProvider.System);
-                    var node = new NodeConfig { Name = "pg01", Host = options.Host, Port = options.Port, Agent = new(options.Host, 1), Http = new(options.Host, 2) };
-                    Assert.Equal(refusal is null, (await probe.LookAsync(node, options.ConnectTimeout, Token)).Answer == ServerAnswer.Writes);
+                        new ClusterConfig
+                        {
+                            Name = "it",
+                            Postgres = config with { User = user, PasswordFile = passwords, ConnectTimeout = options.ConnectTimeout }
+                        },
+                        TimeProvider.System);
+                    var node = new NodeConfig
+                    {
+                        Name = "pg01",
+                        Host = options.Host,
+                        Port = options.Port,
+                        Agent = new(options.Host, 1),
+                        Http = new(options.Host, 2)
+                    };
+                    Assert.Equal(
+                        refusal is null, (await probe.LookAsync(node, options.ConnectTimeout, Token)).Answer == ServerAnswer.Writes);
                 }
             }
 
@@ -75,11 +90,14 @@ public sealed class ServerProofTests : IAsyncDisposable
         var options = await _lab.CreateBackupAsync("pg02", primary);
         var doubting = _lab.Open(options with { Proof = new ServerProof(_others.CopyServerTo(options.DataDirectory).CaFile) });
         await doubting.Replication.FollowAsync(upstream, Token);
-        await Poll.UntilAsync("it refuses the certificate", () => File.ReadAllText(options.DataDirectory + ".log").Contains("SSL error", StringComparison.Ordinal));
+        await Poll.UntilAsync(
+            "it refuses the certificate",
+            () => File.ReadAllText(options.DataDirectory + ".log").Contains("SSL error", StringComparison.Ordinal));
 
         var trusting = _lab.Open(options with { Proof = new ServerProof(Path.Combine(primary.DataDirectory, "ca.crt")) });
         await trusting.Replication.FollowAsync(upstream, Token);
-        await Poll.UntilAsync("it streams", async () => await PostgresLab.QueryAsync(primary, "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl") == "1");
+        await Poll.UntilAsync("it streams", async () => await PostgresLab.QueryAsync(
+            primary, "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl") == "1");
     }
 
     [Fact]
@@ -90,15 +108,20 @@ public sealed class ServerProofTests : IAsyncDisposable
         await postgres.InitializeAsync();
         await using var bare = await PgBouncerServer.StartAsync(postgres, authType: "plain");
         await using var secured = await PgBouncerServer.StartAsync(
-            postgres, authType: "plain", more: "client_tls_sslmode = allow\nclient_tls_cert_file = {0}/server.crt\nclient_tls_key_file = {0}/server.key",
+            postgres, authType: "plain",
+            more: "client_tls_sslmode = allow\nclient_tls_cert_file = {0}/server.crt\nclient_tls_key_file = {0}/server.key",
             before: directory => Task.FromResult(_ours.CopyServerTo(directory)));
 
         await using var open = await OpenAsync(secured, _ours);
-        Assert.Contains("poolers.ca_file", (await Assert.ThrowsAsync<IOException>(() => OpenAsync(secured, _others))).Message, StringComparison.Ordinal);
-        Assert.Contains("offers no TLS", (await Assert.ThrowsAsync<IOException>(() => OpenAsync(bare, _ours))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "poolers.ca_file", (await Assert.ThrowsAsync<IOException>(() => OpenAsync(secured, _others))).Message,
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "offers no TLS", (await Assert.ThrowsAsync<IOException>(() => OpenAsync(bare, _ours))).Message, StringComparison.Ordinal);
 
         static Task<WireConnection> OpenAsync(PgBouncerServer server, TestCertificates trusted) =>
-            WireConnection.OpenAsync(server.Tcp with { CaFile = trusted.CaFile }, PgBouncerServer.Admin, PgBouncerServer.Password, "pgbouncer", Token);
+            WireConnection.OpenAsync(
+                server.Tcp with { CaFile = trusted.CaFile }, PgBouncerServer.Admin, PgBouncerServer.Password, "pgbouncer", Token);
     }
 
     private async Task<LocalPostgresOptions> StartAsync(string access)

@@ -10,7 +10,9 @@ using PgCluster.Tests.Integration.Logs;
 
 namespace PgCluster.Tests.Integration.Applications;
 
-/// <summary>psycopg, JDBC with HikariCP and Npgsql, with the product's connection strings, at poolers with the production template.</summary>
+/// <summary>
+/// psycopg, JDBC with HikariCP and Npgsql, with the product's connection strings, at poolers with the production template.
+/// </summary>
 [Trait("Run", "all")]
 public sealed class DriverTests
 {
@@ -60,7 +62,8 @@ public sealed class DriverTests
         Assert.Empty(acknowledged.Except(((string)(await read.ExecuteScalarAsync(Token))!).Split(',')));
         foreach (var writers in all)
         {
-            TestContext.Current.TestOutputHelper!.WriteLine($"{writers.Driver}: {writers.Errors.Count} errors: {string.Join("; ", writers.Errors.Distinct())}");
+            TestContext.Current.TestOutputHelper!.WriteLine(
+                $"{writers.Driver}: {writers.Errors.Count} errors: {string.Join("; ", writers.Errors.Distinct())}");
         }
 
         async Task<DriverWriters> StartAsync(ClientDriver driver)
@@ -89,7 +92,8 @@ public sealed class DriverTests
 
         await Poll.UntilAsync(
             "the poolers have read the template",
-            async () => (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.Settings?.MaxClientConnections == ProductionTemplate.MaxClients));
+            async () =>
+                (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.Settings?.MaxClientConnections == ProductionTemplate.MaxClients));
 
         async Task ReplaceAsync(PoolerConfig pooler)
         {
@@ -100,8 +104,10 @@ public sealed class DriverTests
 
             // The playground finds its PgBouncer by the pidfile.
             var pidFile = $"pidfile = {running.Single(e => e.Name == "pidfile").Value}\n";
-            await File.WriteAllTextAsync(pooler.TemplateFile, ProductionTemplate.Text(config, pooler, PgBouncerServer.Version) + pidFile, Token);
-            await File.WriteAllTextAsync(pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, PgBouncerServer.Version) + pidFile, Token);
+            await File.WriteAllTextAsync(
+                pooler.TemplateFile, ProductionTemplate.Text(config, pooler, PgBouncerServer.Version) + pidFile, Token);
+            await File.WriteAllTextAsync(
+                pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, PgBouncerServer.Version) + pidFile, Token);
         }
     }
 }

@@ -17,7 +17,8 @@ internal sealed class DriverWriters : IAsyncDisposable
     private const int Count = 4;
     private const string Python = "/usr/bin/python3";
 
-    private static readonly string[] Jars = [.. ((string[])["postgresql", "HikariCP", "slf4j-api", "slf4j-nop"]).Select(n => $"/usr/share/java/{n}.jar")];
+    private static readonly string[] Jars =
+        [.. ((string[])["postgresql", "HikariCP", "slf4j-api", "slf4j-nop"]).Select(n => $"/usr/share/java/{n}.jar")];
 
     private readonly ConcurrentQueue<(string Key, string Writer, string Server, long At)> _commits = new();
     private readonly ConcurrentQueue<string> _errors = new();
@@ -32,7 +33,8 @@ internal sealed class DriverWriters : IAsyncDisposable
         {
             ClientDriver.Libpq => RunAsync(new(Python, [Source("writer.py"), connectionString, count]), password),
             ClientDriver.Jdbc => RunAsync(
-                new("java", ["-XX:TieredStopAtLevel=1", "-cp", string.Join(':', Jars), Source("Writer.java"), connectionString, count]), password),
+                new("java", ["-XX:TieredStopAtLevel=1", "-cp", string.Join(':', Jars), Source("Writer.java"), connectionString, count]),
+                password),
             _ => RunNpgsqlAsync(connectionString, password),
         };
     }
@@ -49,11 +51,14 @@ internal sealed class DriverWriters : IAsyncDisposable
     {
         var path = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
         Assert.SkipUnless(
-            Jars.All(File.Exists) && path.Any(d => File.Exists(Path.Combine(d, "javac"))) && Directory.Exists("/usr/lib/python3/dist-packages/psycopg"),
+            Jars.All(File.Exists) && path.Any(d => File.Exists(Path.Combine(d, "javac")))
+                && Directory.Exists("/usr/lib/python3/dist-packages/psycopg"),
             "it needs the packages default-jdk-headless, libpostgresql-jdbc-java, libhikaricp-java and python3-psycopg");
     }
 
-    /// <summary>Waits until every writer has committed ten times on a server; returns the timestamp of the last writer's first commit.</summary>
+    /// <summary>
+    /// Waits until every writer has committed ten times on a server; returns the timestamp of the last writer's first commit.
+    /// </summary>
     /// <param name="since">Only commits after this timestamp count.</param>
     public async Task<long> UntilAllWriteAsync(string host, int port, long since)
     {
@@ -62,7 +67,8 @@ internal sealed class DriverWriters : IAsyncDisposable
         try
         {
             // Ten, because drivers prepare a statement at its fifth execution.
-            await Poll.UntilAsync($"all {Driver} writers commit on {server}", () => Writers().Count(commits => commits.Count() >= 10) == Count);
+            await Poll.UntilAsync(
+                $"all {Driver} writers commit on {server}", () => Writers().Count(commits => commits.Count() >= 10) == Count);
         }
         catch (TimeoutException e)
         {
@@ -103,7 +109,8 @@ internal sealed class DriverWriters : IAsyncDisposable
         process.ErrorDataReceived += (_, line) => Record(line.Data);
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
-        await process.WaitForExitAsync(_stop.Token).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+        await process.WaitForExitAsync(_stop.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
         process.Kill();
         await process.WaitForExitAsync(CancellationToken.None);
     }
@@ -123,7 +130,8 @@ internal sealed class DriverWriters : IAsyncDisposable
                 await using var connection = await source.OpenConnectionAsync();
                 await using var transaction = await connection.BeginTransactionAsync();
                 await using var insert = new NpgsqlCommand(
-                    "INSERT INTO driver_writes VALUES ('Npgsql', $1, $2) RETURNING inet_server_addr() || ':' || inet_server_port()", connection)
+                    "INSERT INTO driver_writes VALUES ('Npgsql', $1, $2) RETURNING inet_server_addr() || ':' || inet_server_port()",
+                    connection)
                 {
                     Parameters = { new() { Value = writer }, new() { Value = number } },
                 };

@@ -24,7 +24,8 @@ public sealed class LostPoolerHostTests
     [Fact(Explicit = true)]
     public async Task On_the_network_of_the_hosts()
     {
-        await using var cluster = new HostCluster(HubTest.OpenNetwork(), EtcdLayout.Shared, new HostedClusterOptions { Agent = TestAgent.Path });
+        await using var cluster = new HostCluster(
+            HubTest.OpenNetwork(), EtcdLayout.Shared, new HostedClusterOptions { Agent = TestAgent.Path });
         await cluster.StartAsync(Token);
         var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(TimeSpan.FromSeconds(150), Token);
         Assert.True(roles?.Primary == "pg01", $"{roles} {amiss}");
@@ -51,7 +52,8 @@ public sealed class LostPoolerHostTests
         {
             var delay = Stopwatch.GetElapsedTime(promoted, await writers.UntilAllWriteAsync(primary, 5432, cut));
             output.WriteLine(
-                $"{writers.Driver}: all write {delay.TotalSeconds:0.0} s after it; {writers.Errors.Count} errors: {string.Join("; ", writers.Errors.Distinct())}");
+                $"{writers.Driver}: all write {delay.TotalSeconds:0.0} s after it; {writers.Errors.Count} errors: "
+                    + $"{string.Join("; ", writers.Errors.Distinct())}");
         }
 
         async Task<DriverWriters> StartAsync(ClientDriver driver) =>

@@ -79,7 +79,8 @@ public sealed class EtcdAuthTests
                 Endpoints = [server.Members[0].ClientUrl.ToString()], Namespace = "/app", User = "app", PasswordFile = file,
                 Timeout = TimeSpan.FromSeconds(20),
             };
-            await using var store = new EtcdStore(StoreOptions.From(new() { Name = "c", Etcd = etcd }), TimeProvider.System, NullLogger.Instance);
+            await using var store = new EtcdStore(
+                StoreOptions.From(new() { Name = "c", Etcd = etcd }), TimeProvider.System, NullLogger.Instance);
             Assert.Equal(Reason.AccessDenied, (await Assert.ThrowsAsync<PgClusterException>(() => store.GetAsync("/k", Token))).Reason);
 
             await File.WriteAllTextAsync(file, Password, Token);
@@ -123,7 +124,8 @@ public sealed class EtcdAuthTests
         await server.RestartAsync();
         await store.PutAsync("/k", "after", null, Token);
         Assert.Equal("after", (await events.NextPutAsync()).Value);
-        await Assert.ThrowsAsync<TimeoutException>(() => EtcdLeaseTests.WhenCancelled(lease.Lost).WaitAsync(TimeSpan.FromSeconds(7), Token));
+        await Assert.ThrowsAsync<TimeoutException>(
+            () => EtcdLeaseTests.WhenCancelled(lease.Lost).WaitAsync(TimeSpan.FromSeconds(7), Token));
         Assert.NotNull(await store.GetAsync("/leased", Token));
     }
 
@@ -148,7 +150,8 @@ public sealed class EtcdAuthTests
         {
             foreach (var command in new[]
                      {
-                         $"user add {Root}", "user grant-role root root", "role add app", "role grant-permission --prefix=true app readwrite /app/",
+                         $"user add {Root}", "user grant-role root root", "role add app",
+                         "role grant-permission --prefix=true app readwrite /app/",
                          $"user add app:{Password}", "user grant-role app app", "auth enable",
                      })
             {
@@ -166,7 +169,14 @@ public sealed class EtcdAuthTests
     }
 
     private static EtcdStore Connect(EtcdServer server, string ns, string password = Password, ILogger? logger = null) => new(
-        new EtcdOptions { Endpoints = [server.Members[0].ClientUrl], Namespace = ns, User = "app", Password = password, Timeout = TimeSpan.FromSeconds(20) },
+        new EtcdOptions
+        {
+            Endpoints = [server.Members[0].ClientUrl],
+            Namespace = ns,
+            User = "app",
+            Password = password,
+            Timeout = TimeSpan.FromSeconds(20)
+        },
         TimeProvider.System,
         logger ?? NullLogger.Instance);
 }

@@ -33,7 +33,9 @@ public sealed class EtcdClusterTests
         var options = server.ClientOptions() with { Endpoints = [learner.ClientUrl, server.Members[0].ClientUrl] };
         await using (var looking = new EtcdStore(options, TimeProvider.System, NullLogger<EtcdStore>.Instance))
         {
-            await Poll.UntilAsync("the learner is named", async () => (await looking.GetHealthAsync(Token)).Endpoints is [{ Healthy: true, IsLearner: true }, { IsLearner: false }]);
+            await Poll.UntilAsync(
+                "the learner is named",
+                async () => (await looking.GetHealthAsync(Token)).Endpoints is [{ Healthy: true, IsLearner: true }, { IsLearner: false }]);
         }
 
         await using var store = new EtcdStore(options, TimeProvider.System, NullLogger<EtcdStore>.Instance);
@@ -68,7 +70,11 @@ public sealed class EtcdClusterTests
         await using var writer = new EtcdStore(
             new EtcdOptions { Endpoints = [leader.ClientUrl], Namespace = ns }, TimeProvider.System, NullLogger.Instance);
         await using var store = new EtcdStore(
-            new EtcdOptions { Endpoints = [mine.ClientUrl, .. server.Members.Where(m => m != mine).Select(m => m.ClientUrl)], Namespace = ns },
+            new EtcdOptions
+            {
+                Endpoints = [mine.ClientUrl, .. server.Members.Where(m => m != mine).Select(m => m.ClientUrl)],
+                Namespace = ns
+            },
             TimeProvider.System,
             NullLogger.Instance);
         await using var watch = await store.WatchAsync("/k", isPrefix: false, 0, Token);
@@ -140,7 +146,8 @@ public sealed class EtcdClusterTests
         {
             var error = await Assert.ThrowsAsync<PgClusterException>(call);
             Assert.Equal(Reason.NoQuorum, error.Reason);
-            Assert.All(server.Members, member => Assert.Contains(EtcdOptions.NameOf(member.ClientUrl), error.Message, StringComparison.Ordinal));
+            Assert.All(
+                server.Members, member => Assert.Contains(EtcdOptions.NameOf(member.ClientUrl), error.Message, StringComparison.Ordinal));
         }
 
         var health = await store.GetHealthAsync(Token);
@@ -176,7 +183,8 @@ public sealed class EtcdClusterTests
         await using var lease = await store.GrantLeaseAsync(TimeSpan.FromSeconds(8), Token);
         await store.PutAsync("/k", "v", lease, Token);
         await (await server.FindLeaderAsync()).KillAsync();
-        await Assert.ThrowsAsync<TimeoutException>(() => EtcdLeaseTests.WhenCancelled(lease.Lost).WaitAsync(TimeSpan.FromSeconds(10), Token));
+        await Assert.ThrowsAsync<TimeoutException>(
+            () => EtcdLeaseTests.WhenCancelled(lease.Lost).WaitAsync(TimeSpan.FromSeconds(10), Token));
         await UntilWrittenAsync(store, "/barrier", "1");
         Assert.Equal("v", (await store.GetAsync("/k", Token))!.Value);
     }

@@ -6,8 +6,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Etcd;
 
 /// <summary>
-/// Writes of which a try goes wrong between us and etcd: it arrives late, or its answer is lost. The first way to etcd is a cutter, which is set
-/// while the write decides: after its reading, before its writing. The second way is direct.
+/// Writes of which a try goes wrong between us and etcd: it arrives late, or its answer is lost. The first way to etcd is a cutter, which
+/// is set while the write decides: after its reading, before its writing. The second way is direct.
 /// </summary>
 public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<EtcdServerFixture>, IAsyncDisposable
 {
@@ -66,7 +66,8 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
 
         // Only the first request loses its answer. Were that a read, the write would go the direct way and leave no doubt.
         _cutter.LoseResponses();
-        var refusal = await Assert.ThrowsAsync<PgClusterException>(() => Store.CommitAsync([new StoreCondition.ValueIs("/k", "first")], [new StoreOperation.Put("/k", "second")], Token));
+        var refusal = await Assert.ThrowsAsync<PgClusterException>(
+            () => Store.CommitAsync([new StoreCondition.ValueIs("/k", "first")], [new StoreOperation.Put("/k", "second")], Token));
 
         Assert.Contains("is not known", refusal.Message, StringComparison.Ordinal);
         Assert.Equal("second", (await Store.GetAsync("/k", Token))!.Value);

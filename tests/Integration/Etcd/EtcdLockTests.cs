@@ -72,14 +72,16 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
             tasks.Add(Task.Run(
                 async () =>
                 {
-                    await using var mine = await store.AcquireLockAsync("/lock/", new LockHolder($"w{number}", "test"), Ttl, Poll.Budget, Token);
+                    await using var mine = await store.AcquireLockAsync(
+                        "/lock/", new LockHolder($"w{number}", "test"), Ttl, Poll.Budget, Token);
                     Assert.Equal(1, Interlocked.Increment(ref inside));
                     order.Add(number);
                     await store.PutAsync("/inside", $"{number}", null, Token);
                     Assert.Equal(0, Interlocked.Decrement(ref inside));
                 },
                 Token));
-            await Poll.UntilAsync($"waiter {i} stands in the queue", async () => (await store.ListAsync("/lock/", Token)).Entries.Count == number + 2);
+            await Poll.UntilAsync(
+                $"waiter {i} stands in the queue", async () => (await store.ListAsync("/lock/", Token)).Entries.Count == number + 2);
         }
 
         await first.DisposeAsync();
@@ -135,7 +137,8 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
         string? place = null;
         await Poll.UntilAsync(
             "bob waits",
-            async () => (place = (await store.ListAsync("/lock/", Token)).Entries.FirstOrDefault(entry => entry.Key != held.Key)?.Key) is not null);
+            async () =>
+                (place = (await store.ListAsync("/lock/", Token)).Entries.FirstOrDefault(entry => entry.Key != held.Key)?.Key) is not null);
         Assert.True(await store.DeleteAsync(place!, Token));
         await held.DisposeAsync();
         Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(() => waiting)).Reason);

@@ -45,7 +45,13 @@ public sealed class EtcdRestartTests
         await using var cutter = new TcpCutter(server.Members[0].ClientUrl);
         var log = new ListLogger();
         await using var behind = new EtcdStore(
-            new EtcdOptions { Endpoints = [cutter.Address], Timeout = TimeSpan.FromSeconds(15), Namespace = store.Client.Options.Namespace }, TimeProvider.System, log);
+            new EtcdOptions
+            {
+                Endpoints = [cutter.Address],
+                Timeout = TimeSpan.FromSeconds(15),
+                Namespace = store.Client.Options.Namespace
+            },
+            TimeProvider.System, log);
         await using var watch = await behind.WatchAsync("/quiet", isPrefix: false, 0, Token);
         var events = WatchReader.Read(watch);
         long last = 0;
@@ -75,7 +81,8 @@ public sealed class EtcdRestartTests
         await server.RestartAsync();
 
         // Longer than the lease: it lives only if it was renewed after the restart.
-        await Assert.ThrowsAsync<TimeoutException>(() => EtcdLeaseTests.WhenCancelled(lease.Lost).WaitAsync(TimeSpan.FromSeconds(7), Token));
+        await Assert.ThrowsAsync<TimeoutException>(
+            () => EtcdLeaseTests.WhenCancelled(lease.Lost).WaitAsync(TimeSpan.FromSeconds(7), Token));
         Assert.Equal("v", (await store.GetAsync("/k", Token))!.Value);
     }
 

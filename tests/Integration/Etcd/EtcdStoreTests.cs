@@ -72,7 +72,8 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     public async Task A_snapshot_has_what_was_asked_for_and_never_half_a_transaction()
     {
         await using var store = Server.Connect();
-        await using var held = await store.AcquireLockAsync("/k/", new LockHolder("ann", "test"), TimeSpan.FromSeconds(60), Poll.Budget, Token);
+        await using var held = await store.AcquireLockAsync(
+            "/k/", new LockHolder("ann", "test"), TimeSpan.FromSeconds(60), Poll.Budget, Token);
         await WriteAsync(0);
         for (var i = 1; i < 20; i++)
         {
@@ -85,7 +86,8 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
             Assert.Equal((held.Key, "ann"), (snapshot.Lock?.Key, snapshot.Lock?.Holder.Name));
         }
 
-        Task WriteAsync(int i) => store.CommitAsync([], [new StoreOperation.Put("/k", $"{i}"), new StoreOperation.Put("/p/1", $"{i}")], Token);
+        Task WriteAsync(int i) =>
+            store.CommitAsync([], [new StoreOperation.Put("/k", $"{i}"), new StoreOperation.Put("/p/1", $"{i}")], Token);
     }
 
     [Fact]
@@ -139,7 +141,15 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
         }
 
         // What is beyond is taken away a few at a time.
-        var report = new OperationReport { Id = "9999", Kind = "test", Cluster = "test", Outcome = OperationOutcome.Succeeded, StartedAt = default, Steps = [] };
+        var report = new OperationReport
+        {
+            Id = "9999",
+            Kind = "test",
+            Cluster = "test",
+            Outcome = OperationOutcome.Succeeded,
+            StartedAt = default,
+            Steps = []
+        };
         await OperationHistory.AddAsync(store, report, Token);
         await OperationHistory.AddAsync(store, report, Token);
         await OperationHistory.AddAsync(store, report, Token);
@@ -168,10 +178,12 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
         var first = Assert.IsType<StoreEvent.Put>(await WatchReader.Read(watch).NextAsync());
         Assert.Equal("/k2", first.Entry.Key);
 
-        await using var held = await one.AcquireLockAsync("/lock/", new LockHolder("a", "b"), TimeSpan.FromSeconds(10), TimeSpan.Zero, Token);
+        await using var held = await one.AcquireLockAsync(
+            "/lock/", new LockHolder("a", "b"), TimeSpan.FromSeconds(10), TimeSpan.Zero, Token);
         Assert.Null(await longer.GetLockAsync("/lock/", Token));
         Assert.StartsWith("/lock/", held.Key, StringComparison.Ordinal);
-        Assert.Contains($"/{id}/a{held.Key}", await Server.ControlAsync("get", "--prefix", "--keys-only", $"/{id}/a/"), StringComparison.Ordinal);
+        Assert.Contains(
+            $"/{id}/a{held.Key}", await Server.ControlAsync("get", "--prefix", "--keys-only", $"/{id}/a/"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -210,7 +222,8 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
             _ => new StoreCondition.ValueIs("/nothing", ""),
         };
         var commit = await store.CommitAsync(
-            [new StoreCondition.ValueIs("/a", "1"), failing], [new StoreOperation.Put("/a", "2"), new StoreOperation.Put("/b", "3")], Token);
+            [new StoreCondition.ValueIs("/a", "1"), failing], [new StoreOperation.Put("/a", "2"), new StoreOperation.Put("/b", "3")],
+            Token);
         Assert.False(commit.Succeeded);
         Assert.Equal(a, (await store.GetAsync("/a", Token))!.ModRevision);
         Assert.Null(await store.GetAsync("/b", Token));
@@ -240,7 +253,8 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
                     var next = (int.Parse(now.Value, System.Globalization.CultureInfo.InvariantCulture) + 1)
                         .ToString(System.Globalization.CultureInfo.InvariantCulture);
                     if ((await store.CommitAsync(
-                            [new StoreCondition.ModRevisionIs("/counter", now.ModRevision)], [new StoreOperation.Put("/counter", next)], Token)).Succeeded)
+                            [new StoreCondition.ModRevisionIs("/counter", now.ModRevision)], [new StoreOperation.Put("/counter", next)],
+                            Token)).Succeeded)
                     {
                         break;
                     }

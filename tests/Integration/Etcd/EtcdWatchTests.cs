@@ -174,7 +174,8 @@ public sealed class EtcdWatchTests(EtcdServerFixture fixture) : IClassFixture<Et
         var options = Server.ClientOptions(store.Client.Options.Namespace);
         var log = new ListLogger();
         await using var behind = new EtcdStore(
-            new EtcdOptions { Endpoints = [cutter.Address, Server.Members[0].ClientUrl], Namespace = options.Namespace }, TimeProvider.System, log);
+            new EtcdOptions { Endpoints = [cutter.Address, Server.Members[0].ClientUrl], Namespace = options.Namespace },
+            TimeProvider.System, log);
         await using var watch = await behind.WatchAsync("/k", isPrefix: false, 0, Token);
         var events = WatchReader.Read(watch);
 
@@ -250,5 +251,6 @@ public sealed class EtcdWatchTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     private static EtcdStore Behind(TcpCutter cutter, EtcdStore other) => new(
-        new EtcdOptions { Endpoints = [cutter.Address], Timeout = TimeSpan.FromSeconds(15), Namespace = other.Client.Options.Namespace }, TimeProvider.System, NullLogger.Instance);
+        new EtcdOptions { Endpoints = [cutter.Address], Timeout = TimeSpan.FromSeconds(15), Namespace = other.Client.Options.Namespace },
+        TimeProvider.System, NullLogger.Instance);
 }

@@ -22,7 +22,8 @@ public sealed class AdviceTests(AdviceLab lab) : IClassFixture<AdviceLab>
 
         var advice = Assert.Single(await AdviceAsync());
         Assert.Equal((primary, null, OperationOutcome.NeedsOperator), (advice.OldPrimary, advice.NewPrimary, advice.Outcome));
-        Assert.Contains(standbys, s => advice.Why.Contains($"{s} would take over from {primary}: {s} has every commit", StringComparison.Ordinal));
+        Assert.Contains(
+            standbys, s => advice.Why.Contains($"{s} would take over from {primary}: {s} has every commit", StringComparison.Ordinal));
         Assert.Equal(3, advice.Steps.Count);
         Assert.DoesNotContain(await lab.Cluster.GetHistoryAsync(Token), r => r.Kind == "takeover");
         Assert.All((await lab.Cluster.GetNodesAsync(Token)).Where(n => n.Name != primary), n => Assert.Equal(NodeRole.Standby, n.Role));
@@ -43,8 +44,10 @@ public sealed class AdviceTests(AdviceLab lab) : IClassFixture<AdviceLab>
 
         Assert.Equal(primary, await lab.PrimaryAsync());
         await Poll.UntilAsync("the history has it", async () => (await lab.Cluster.GetHistoryAsync(Token)).Any(
-            r => r is { Kind: "recover", Outcome: OperationOutcome.Succeeded, DurationSeconds: > 0 } && r.OldPrimary == primary && r.NewPrimary == primary));
+            r => r is { Kind: "recover", Outcome: OperationOutcome.Succeeded, DurationSeconds: > 0 } && r.OldPrimary == primary
+                && r.NewPrimary == primary));
     }
 
-    private async Task<IReadOnlyList<OperationReport>> AdviceAsync() => [.. (await lab.Cluster.GetHistoryAsync(Token)).Where(r => r.Kind == "advice")];
+    private async Task<IReadOnlyList<OperationReport>> AdviceAsync() =>
+        [.. (await lab.Cluster.GetHistoryAsync(Token)).Where(r => r.Kind == "advice")];
 }

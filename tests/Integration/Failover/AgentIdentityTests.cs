@@ -5,7 +5,10 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A node has one agent: the next one at its place goes on with the server, and with the leadership, that it finds, and one at another place does nothing.</summary>
+/// <summary>
+/// A node has one agent: the next one at its place goes on with the server, and with the leadership, that it finds, and one at another
+/// place does nothing.
+/// </summary>
 [Trait("Run", "all")]
 public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLeaseLab>
 {
@@ -23,7 +26,9 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
             await lab.KillAsync("agent-" + node.Name);
             await lab.StartAgainAsync("agent-" + node.Name);
             Assert.True(postmaster.IsRunning, $"{node.Name} did not survive its agent");
-            await Poll.UntilAsync("the new agent does the work of the old one", async () => node.Name == primary ? await TermAsync() != term : await AnswersAsync(node.Name), TimeSpan.FromMinutes(3));
+            await Poll.UntilAsync(
+                "the new agent does the work of the old one",
+                async () => node.Name == primary ? await TermAsync() != term : await AnswersAsync(node.Name), TimeSpan.FromMinutes(3));
             await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
             Assert.Equal(postmaster, lab.Postmaster(node.Name));
         }
@@ -42,14 +47,19 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
         ClusterLab.Account?.Own(elsewhere);
         using var ports = new LoopbackPorts();
         var file = await WriteConfigAsync(
-            (server.DataDirectory, Path.Combine(elsewhere, "data")), ($"\"{node.Agent}\"", $"\"127.0.0.1:{ports.Take()}\""), ($"\"{node.Http}\"", $"\"127.0.0.1:{ports.Take()}\""));
+            (server.DataDirectory, Path.Combine(elsewhere, "data")), ($"\"{node.Agent}\"", $"\"127.0.0.1:{ports.Take()}\""),
+            ($"\"{node.Http}\"", $"\"127.0.0.1:{ports.Take()}\""));
         var postmasters = lab.Info.Servers.Select(s => lab.Postmaster(s.Name)).ToArray();
         var log = Path.Combine(elsewhere, "agent.log");
 
         var second = await lab.StartAgentByAsync(node.Name, file, log);
         try
         {
-            await Poll.UntilAsync("it says so", async () => File.Exists(log) && (await File.ReadAllTextAsync(log, Token)).Contains($"another agent works as {node.Name}", StringComparison.Ordinal), TimeSpan.FromMinutes(2));
+            await Poll.UntilAsync(
+                "it says so",
+                async () => File.Exists(log)
+                    && (await File.ReadAllTextAsync(log, Token)).Contains($"another agent works as {node.Name}", StringComparison.Ordinal),
+                TimeSpan.FromMinutes(2));
             Assert.True(second.IsRunning);
             await lab.WaitUntilSoundAsync();
         }
@@ -68,7 +78,8 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
     {
         await lab.WaitUntilSoundAsync();
         var (one, other) = (lab.Config.Nodes[1], lab.Config.Nodes[2]);
-        var file = await WriteConfigAsync(($"\"{one.Agent}\"", "\"x\""), ($"\"{other.Agent}\"", $"\"{one.Agent}\""), ("\"x\"", $"\"{other.Agent}\""));
+        var file = await WriteConfigAsync(
+            ($"\"{one.Agent}\"", "\"x\""), ($"\"{other.Agent}\"", $"\"{one.Agent}\""), ("\"x\"", $"\"{other.Agent}\""));
         await using var cluster = ClusterConnection.Open(file);
 
         var nodes = await cluster.GetNodesAsync(Token);
@@ -90,7 +101,10 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
 
         var check = Assert.Single(await cluster.CheckAsync(Token), c => c.Name == "NodeAddress");
 
-        Assert.Equal((CheckStatus.Warning, $"the agent of {node.Name} has its server at {node.Host}:{node.Port}, the configuration here at {node.Host}:1"), (check.Status, check.Evidence));
+        Assert.Equal(
+            (CheckStatus.Warning,
+                $"the agent of {node.Name} has its server at {node.Host}:{node.Port}, the configuration here at {node.Host}:1"),
+            (check.Status, check.Evidence));
     }
 
     /// <summary>The cluster's configuration with other texts in it.</summary>

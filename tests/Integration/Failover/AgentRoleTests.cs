@@ -16,7 +16,8 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
     public async Task The_documented_role_moves_the_primary_and_brings_nodes_back()
     {
         await lab.WaitUntilSoundAsync();
-        await lab.AskAsync(await lab.PrimaryAsync(), Statements().Match(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "operations.md"), Token)).Groups["sql"].Value);
+        await lab.AskAsync(await lab.PrimaryAsync(), Statements()
+            .Match(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "operations.md"), Token)).Groups["sql"].Value);
         var password = Guid.NewGuid().ToString("N");
         await lab.AskAsync(await lab.PrimaryAsync(), $"ALTER ROLE {Role} PASSWORD '{password}'");
         await File.AppendAllTextAsync(lab.Info.PasswordFile, $"*:*:*:{Role}:{password}\n", Token);
@@ -29,7 +30,9 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
         }
 
         await using var cluster = ClusterConnection.Open(lab.Info.ConfigFile, new Dictionary<string, string> { ["postgres.user"] = Role });
-        Assert.DoesNotContain(await cluster.CheckAsync(Token), c => c.Name is "AgentRights" or "ServerSettings" || c is { Name: "ConfigurationFiles", Status: not CheckStatus.Passed });
+        Assert.DoesNotContain(
+            await cluster.CheckAsync(Token),
+            c => c.Name is "AgentRights" or "ServerSettings" || c is { Name: "ConfigurationFiles", Status: not CheckStatus.Passed });
 
         // The way back to a node that has been on another timeline is where rights are missed.
         foreach (var method in new[] { RepairMethod.Rewind, RepairMethod.Clone })
@@ -50,10 +53,14 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
         await lab.EndPostmasterAsync(crashed, UnixSignal.Kill);
         Assert.Equal(lab.PortOf(await lab.UntilReplacedAsync(crashed)), await lab.WriteThroughAsync(lab.Info.Poolers[^1].Name));
 
-        await lab.AskAsync(await lab.PrimaryAsync(), $"REVOKE EXECUTE ON FUNCTION pg_read_file(text) FROM {Role}; REVOKE pg_checkpoint FROM {Role}; ALTER ROLE {Role} NOREPLICATION");
+        await lab.AskAsync(
+            await lab.PrimaryAsync(),
+            $"REVOKE EXECUTE ON FUNCTION pg_read_file(text) FROM {Role}; REVOKE pg_checkpoint FROM {Role}; "
+                + $"ALTER ROLE {Role} NOREPLICATION");
         var lacks = Assert.Single(await cluster.CheckAsync(Token), c => c.Name == "AgentRights");
         Assert.Equal(CheckStatus.Failed, lacks.Status);
-        Assert.Contains("lacks REPLICATION, pg_checkpoint, EXECUTE ON FUNCTION pg_read_file(text):", lacks.Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "lacks REPLICATION, pg_checkpoint, EXECUTE ON FUNCTION pg_read_file(text):", lacks.Evidence, StringComparison.Ordinal);
     }
 
     [GeneratedRegex(@"```sql\n(?<sql>CREATE ROLE pgcluster.*?)```", RegexOptions.Singleline)]

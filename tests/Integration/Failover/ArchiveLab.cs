@@ -83,7 +83,8 @@ public sealed class ArchiveLab : ClusterLab
     {
         await using var connection = new NpgsqlConnection(string.Create(
             CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={PortOf(node)};Passfile={Info.PasswordFile};Username={Config.Postgres.User};Pooling=false;Command Timeout=60"));
+            $"Host=127.0.0.1;Port={PortOf(node)};Passfile={Info.PasswordFile};Username={Config.Postgres.User};Pooling=false;Command "
+                + $"Timeout=60"));
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         return Convert.ToString(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture) ?? "";

@@ -62,7 +62,8 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
         var gap = await meter.StopAsync(CancellationToken.None);
 
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.ClientErrors));
-        Assert.DoesNotContain("immediate shutdown", await File.ReadAllTextAsync(lab.Config.Node(next).LogFile, Token), StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "immediate shutdown", await File.ReadAllTextAsync(lab.Config.Node(next).LogFile, Token), StringComparison.Ordinal);
         lab.Archive.Release();
         await lab.UntilCompleteAsync(next);
     }
@@ -96,7 +97,8 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
         {
             foreach (var node in lab.Names)
             {
-                await Poll.UntilAsync($"{node} has the user's command", async () => await lab.AskAsync(node, "SHOW restore_command") == command);
+                await Poll.UntilAsync(
+                    $"{node} has the user's command", async () => await lab.AskAsync(node, "SHOW restore_command") == command);
             }
         }
     }
@@ -105,7 +107,8 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
     public async Task A_typo_in_every_configuration_file_does_not_stop_an_automatic_failover()
     {
         var primary = await lab.ReadyAsync();
-        var files = lab.Names.Select(node => Path.Combine(lab.DataOf(node), "postgresql.conf")).ToDictionary(file => file, File.ReadAllText);
+        var files = lab.Names.Select(node => Path.Combine(lab.DataOf(node), "postgresql.conf"))
+            .ToDictionary(file => file, File.ReadAllText);
         try
         {
             foreach (var file in files.Keys)
@@ -116,7 +119,8 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
             var next = await lab.LoseAsync(primary);
             await Poll.UntilAsync("the other standby streams from the new primary", async () =>
                 await lab.AskAsync(next, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == "1");
-            Assert.Contains("work_memm", (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == next).Evidence, StringComparison.Ordinal);
+            Assert.Contains(
+                "work_memm", (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == next).Evidence, StringComparison.Ordinal);
         }
         finally
         {
@@ -139,7 +143,8 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
             ProcessIdentity.Find(int.Parse(pid, System.Globalization.CultureInfo.InvariantCulture))!.Value.Signal(UnixSignal.Stop);
         }
 
-        await lab.AskAsync(primary, "SET synchronous_commit = local; CREATE TABLE never_replicated AS SELECT 'only the former primary has this'");
+        await lab.AskAsync(
+            primary, "SET synchronous_commit = local; CREATE TABLE never_replicated AS SELECT 'only the former primary has this'");
         await lab.LoseAsync(primary);
         await File.WriteAllTextAsync(Path.Combine(lab.DataOf(primary), PostmasterFile.FileName), "", Token);
         await lab.StartAgainAsync("agent-" + primary);

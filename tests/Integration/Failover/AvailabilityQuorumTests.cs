@@ -22,7 +22,8 @@ public sealed class AvailabilityQuorumTests(QuorumAvailabilityLab lab) : IClassF
         await lab.UntilRecordedAsync(history, "election", nodes[0]);
         await Poll.UntilAsync("the election names the cause", async () => (await lab.Cluster.RehearseElectionAsync(Token)).Candidates
             .Count(c => c.Reasons.Any(reason => reason.Contains($"only {nodes[0]} may lead", StringComparison.Ordinal))) == 2);
-        Assert.Equal(Reason.DataLossNotAllowed, (await lab.Cluster.PrepareAsync(new FailoverRequest { Force = true }, Token)).Plan.Refusal?.Reason);
+        Assert.Equal(
+            Reason.DataLossNotAllowed, (await lab.Cluster.PrepareAsync(new FailoverRequest { Force = true }, Token)).Plan.Refusal?.Reason);
 
         await lab.PowerOnAsync(nodes[0]);
         await lab.EveryNodeHasAsync("alone", 300);

@@ -86,7 +86,9 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
         }
 
         IReadOnlyList<OperationReport> entries = [];
-        await Poll.UntilAsync("the history says so", async () => (entries = [.. (await lab.Cluster.GetHistoryAsync(Token)).Where(r => r.Kind == "election")]).Count > 0);
+        await Poll.UntilAsync(
+            "the history says so",
+            async () => (entries = [.. (await lab.Cluster.GetHistoryAsync(Token)).Where(r => r.Kind == "election")]).Count > 0);
 
         var entry = Assert.Single(entries);
         Assert.Equal((primary, null, OperationOutcome.NeedsOperator), (entry.OldPrimary, entry.NewPrimary, entry.Outcome));

@@ -119,14 +119,16 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         await lab.InsertAsync(primary, "restored", 100);
         var backup = Path.Combine(lab.Info.Path, primary, "backup");
         await lab.RunAsync(
-            "pg_basebackup", "-h", "127.0.0.1", "-p", lab.PortOf(primary).ToString(CultureInfo.InvariantCulture), "-U", "replicator", "-D", backup, "-c", "fast");
+            "pg_basebackup", "-h", "127.0.0.1", "-p", lab.PortOf(primary).ToString(CultureInfo.InvariantCulture), "-U", "replicator", "-D",
+            backup, "-c", "fast");
         await lab.SqlAsync(primary, "DROP TABLE restored");
 
         await lab.Cluster.SuspendAsync(TimeSpan.FromMinutes(5), "a restore", "it@here", false, Token);
         try
         {
             await lab.EndPostmasterAsync(primary, UnixSignal.Interrupt);
-            await File.AppendAllTextAsync(Path.Combine(backup, "postgresql.auto.conf"), "restore_command = 'false'\nrecovery_target = 'immediate'\n", Token);
+            await File.AppendAllTextAsync(
+                Path.Combine(backup, "postgresql.auto.conf"), "restore_command = 'false'\nrecovery_target = 'immediate'\n", Token);
             await File.WriteAllTextAsync(Path.Combine(backup, "recovery.signal"), "", Token);
             ClusterLab.Account?.Own(Path.Combine(backup, "recovery.signal"));
             Directory.Move(data, data + ".dropped");
@@ -158,12 +160,15 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
 
         // etcd 3.6 has moved the command to etcdutl.
         await NodeFaults.EtcdToolAsync(
-            File.Exists("/usr/bin/etcdutl") ? "etcdutl" : "etcdctl", ["snapshot", "restore", snapshot, .. kept.Select(name => $"{name}={ValueOf(name)}")]);
+            File.Exists("/usr/bin/etcdutl") ? "etcdutl" : "etcdctl",
+            ["snapshot", "restore", snapshot, .. kept.Select(name => $"{name}={ValueOf(name)}")]);
 
         string ValueOf(string option) => options[Array.IndexOf(options, option) + 1];
     }
 
-    /// <summary>Commits 5,000 rows, switches every node off, and gives the primary a disk with 100 of them. Returns the primary first.</summary>
+    /// <summary>
+    /// Commits 5,000 rows, switches every node off, and gives the primary a disk with 100 of them. Returns the primary first.
+    /// </summary>
     private async Task<string[]> RollPrimaryBackAsync(string table)
     {
         var nodes = await lab.SettledNodesAsync();
@@ -182,7 +187,8 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         await Poll.UntilAsync("the leader is guarded again", async () => await lab.Store.GetLastLeaderAsync(Token) is { Unguarded: false });
         await lab.InsertAsync(nodes[0], table, 4900);
         var written = Lsn.Parse(await lab.SqlAsync(nodes[0], "SELECT pg_current_wal_flush_lsn()::text"));
-        await Poll.UntilAsync("the leader has recorded its position", async () => (await lab.Store.GetLastLeaderAsync(Token))?.Lsn >= written);
+        await Poll.UntilAsync(
+            "the leader has recorded its position", async () => (await lab.Store.GetLastLeaderAsync(Token))?.Lsn >= written);
         await lab.PowerOffAsync([.. Enumerable.Reverse(nodes)]);
         await NodeFaults.CopyAsync(Snapshot, lab.DataOf(nodes[0]));
         await lab.UntilNoLeaderAsync();

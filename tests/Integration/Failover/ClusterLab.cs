@@ -15,7 +15,10 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A real cluster, of three nodes unless said otherwise, with agents, proxies, poolers and etcd for the tests of one class, and what those need to disturb it.</summary>
+/// <summary>
+/// A real cluster, of three nodes unless said otherwise, with agents, proxies, poolers and etcd for the tests of one class, and what those
+/// need to disturb it.
+/// </summary>
 public class ClusterLab : IAsyncLifetime
 {
     private readonly string _name = "it-" + Guid.NewGuid().ToString("N")[..8];
@@ -58,7 +61,16 @@ public class ClusterLab : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _manager = MakeManager();
-        var options = new PlaygroundOptions { Name = _name, Nodes = Nodes, AgentExecutable = await FindAgentAsync(), Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)), Synchronous = Synchronous, Tls = Tls, ReadyTimeout = TimeSpan.FromMinutes(4) };
+        var options = new PlaygroundOptions
+        {
+            Name = _name,
+            Nodes = Nodes,
+            AgentExecutable = await FindAgentAsync(),
+            Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)),
+            Synchronous = Synchronous,
+            Tls = Tls,
+            ReadyTimeout = TimeSpan.FromMinutes(4)
+        };
         Info = await _manager.CreateAsync(options, null, CancellationToken.None);
         Cluster = ClusterConnection.Open(Info.ConfigFile);
         Loaded = ClusterConfiguration.Load(Info.ConfigFile, null);
@@ -115,11 +127,13 @@ public class ClusterLab : IAsyncLifetime
     /// <param name="environment">Variables that it did not have.</param>
     /// <param name="program">Another program than the one that was built.</param>
     /// <param name="directory">Another directory to start in.</param>
-    public async Task StartAgainAsync(string name, IReadOnlyDictionary<string, string?>? environment = null, string? program = null, string? directory = null)
+    public async Task StartAgainAsync(
+        string name, IReadOnlyDictionary<string, string?>? environment = null, string? program = null, string? directory = null)
     {
         var command = _commands[name] with
         {
-            Environment = (environment ?? new Dictionary<string, string?>()).UnionBy(_commands[name].Environment, variable => variable.Key).ToDictionary(),
+            Environment = (environment ?? new Dictionary<string, string?>()).UnionBy(_commands[name].Environment, variable => variable.Key)
+                .ToDictionary(),
             FileName = program ?? _commands[name].FileName,
             WorkingDirectory = directory ?? _commands[name].WorkingDirectory,
         };
@@ -145,7 +159,8 @@ public class ClusterLab : IAsyncLifetime
     internal async Task<ProcessIdentity> StartAgentByAsync(string node, string configFile, string logFile)
     {
         var command = _commands["agent-" + node];
-        using var process = await DetachedProcess.StartAsync(command with { Arguments = [.. command.Arguments.Select(a => a == Info.ConfigFile ? configFile : a)] }, logFile, Token);
+        using var process = await DetachedProcess.StartAsync(
+            command with { Arguments = [.. command.Arguments.Select(a => a == Info.ConfigFile ? configFile : a)] }, logFile, Token);
         return ProcessIdentity.Find(process.Id)!.Value;
     }
 
@@ -159,7 +174,10 @@ public class ClusterLab : IAsyncLifetime
     internal ProcessIdentity Postmaster(string node) => ProcessIdentity.Find(int.Parse(
         File.ReadLines(Path.Combine(Info.Path, node, "data", "postmaster.pid")).First(), CultureInfo.InvariantCulture))!.Value;
 
-    /// <summary>Ends a node's PostgreSQL: by a kill, or as its administrator would. It is gone when this returns; it may be gone already, where its guard was quicker.</summary>
+    /// <summary>
+    /// Ends a node's PostgreSQL: by a kill, or as its administrator would. It is gone when this returns; it may be gone already, where its
+    /// guard was quicker.
+    /// </summary>
     internal async Task EndPostmasterAsync(string node, UnixSignal signal)
     {
         if (DataDirectoryProcesses.FindPostmaster(Path.Combine(Info.Path, node, "data")) is { } postmaster)
@@ -186,9 +204,11 @@ public class ClusterLab : IAsyncLifetime
                     var summary = await Cluster.GetClusterAsync(Token);
                     var primary = nodes.Where(n => n is { Role: NodeRole.Primary, State: NodeState.Running }).ToArray();
                     last = string.Join("; ", nodes.Select(n => $"{n.Name} {n.Role} {n.State} {n.SyncState} {n.Evidence}"))
-                        + " | " + string.Join("; ", poolers.Select(p => $"{p.Name} {p.State} {p.PointsTo} {p.Evidence}")) + " | " + summary.LockHolder;
+                        + " | " + string.Join("; ", poolers.Select(p => $"{p.Name} {p.State} {p.PointsTo} {p.Evidence}")) + " | "
+                        + summary.LockHolder;
                     return primary.Length == 1
-                        && nodes.Count(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary[0].Name && n.Timeline == primary[0].Timeline) == nodes.Count - 1
+                        && nodes.Count(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary[0].Name
+                            && n.Timeline == primary[0].Timeline) == nodes.Count - 1
                         && nodes.Any(n => n.SyncState is SyncState.Sync or SyncState.Quorum)
                         && poolers.All(p => p.State == PoolerState.Active && p.PointsTo == $"{primary[0].Host}:{primary[0].Port}")
                         && summary.LockHolder is null
@@ -204,8 +224,8 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>
-    /// Until a leader beats, and has not stopped at the next beats: what the store knows of one that has just died, or has to stop because it could not renew its lease, looks
-    /// sound for as long as nobody else has said anything.
+    /// Until a leader beats, and has not stopped at the next beats: what the store knows of one that has just died, or has to stop because
+    /// it could not renew its lease, looks sound for as long as nobody else has said anything.
     /// </summary>
     public async Task WaitUntilLedAsync()
     {
@@ -232,23 +252,31 @@ public class ClusterLab : IAsyncLifetime
             TimeSpan.FromMinutes(3));
     }
 
-    /// <summary>Until a leader that lives leads a cluster that is sound: after a disturbance that what is on record may not show yet.</summary>
+    /// <summary>
+    /// Until a leader that lives leads a cluster that is sound: after a disturbance that what is on record may not show yet.
+    /// </summary>
     public async Task WaitUntilLedAndSoundAsync()
     {
         await WaitUntilLedAsync();
         await WaitUntilSoundAsync();
     }
 
-    /// <summary>Writers that commit as an application does, through its pooler. They rest between commits: what is under test needs the processors as well.</summary>
+    /// <summary>
+    /// Writers that commit as an application does, through its pooler. They rest between commits: what is under test needs the processors
+    /// as well.
+    /// </summary>
     internal Task<WriteGapMeter> StartWritersAsync(int writers) =>
-        WriteGapMeter.StartAsync(new WriteGapOptions { Uri = Info.ClientUri, Writers = writers, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
+        WriteGapMeter.StartAsync(
+            new WriteGapOptions { Uri = Info.ClientUri, Writers = writers, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
 
     /// <summary>Writes one row through a pooler and reads which server took it.</summary>
     public async Task<int> WriteThroughAsync(string pooler)
     {
         await using var connection = new NpgsqlConnection(ConnectionString(pooler));
         await connection.OpenAsync(Token);
-        await using var command = new NpgsqlCommand("CREATE TABLE IF NOT EXISTS it_writes (at timestamptz); INSERT INTO it_writes VALUES (now()); SELECT inet_server_port()", connection);
+        await using var command = new NpgsqlCommand(
+            "CREATE TABLE IF NOT EXISTS it_writes (at timestamptz); INSERT INTO it_writes VALUES (now()); SELECT inet_server_port()",
+            connection);
         await using var reader = await command.ExecuteReaderAsync(Token);
         await reader.ReadAsync(Token);
         return reader.GetInt32(0);
@@ -257,7 +285,8 @@ public class ClusterLab : IAsyncLifetime
     public string ConnectionString(string pooler)
     {
         var uri = new Uri(Info.Poolers.Single(p => p.Name == pooler).Uri);
-        return $"Host={uri.Host};Port={uri.Port};Username=app;Passfile={Info.PasswordFile};Database={uri.AbsolutePath.Trim('/')};Pooling=false;No Reset On Close=true;"
+        return $"Host={uri.Host};Port={uri.Port};Username=app;Passfile={Info.PasswordFile};Database={uri.AbsolutePath.Trim('/')};"
+            + $"Pooling=false;No Reset On Close=true;"
             + "Server Compatibility Mode=NoTypeLoading;Timeout=30;Command Timeout=60;Application Name=it";
     }
 
@@ -268,7 +297,8 @@ public class ClusterLab : IAsyncLifetime
     public Process StartCommandLine(params string[] arguments) => Start([.. CommandLine, .. arguments]);
 
     /// <summary>The same with another program than the one that was built.</summary>
-    public Process StartCommandLineOf(string program, params string[] arguments) => Start([program, "--config-file", Info.ConfigFile, .. arguments]);
+    public Process StartCommandLineOf(string program, params string[] arguments) =>
+        Start([program, "--config-file", Info.ConfigFile, .. arguments]);
 
     /// <summary>The same, deaf to SIGHUP from the start.</summary>
     public Process StartWithNohup(params string[] arguments) => Start(["nohup", .. CommandLine, .. arguments]);
@@ -290,8 +320,9 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>
-    /// Until every agent and every pooler's keeper has answered promptly a few times in a row, at most half a minute: processes that have only just begun, this one among them, compile what they
-    /// do for the first time, and beside others that takes longer than the budgets of a first test. A plan that nobody follows asks for all that the next one will need.
+    /// Until every agent and every pooler's keeper has answered promptly a few times in a row, at most half a minute: processes that have
+    /// only just begun, this one among them, compile what they do for the first time, and beside others that takes longer than the budgets
+    /// of a first test. A plan that nobody follows asks for all that the next one will need.
     /// </summary>
     private async Task WaitUntilCalmAsync()
     {
@@ -307,7 +338,8 @@ public class ClusterLab : IAsyncLifetime
         {
             try
             {
-                await Cluster.PrepareAsync(new FailoverRequest { Actor = "it@here", Why = "nothing: nobody follows it" }, CancellationToken.None);
+                await Cluster.PrepareAsync(
+                    new FailoverRequest { Actor = "it@here", Why = "nothing: nobody follows it" }, CancellationToken.None);
                 return (await Cluster.GetNodesAsync(CancellationToken.None)).All(n => n.State == NodeState.Running)
                     && (await Cluster.GetPoolersAsync(CancellationToken.None)).All(p => p.State == PoolerState.Active);
             }

@@ -37,10 +37,13 @@ public sealed class DocumentedConfigurationTests
         using var observer = lab.StartCommandLine("observe", "--name", "witness");
         try
         {
-            await Poll.UntilAsync("the observer votes", async () => await lab.Cluster.GetQuorumAsync(Token) is { Voters.Count: 3, Needed: 2 });
+            await Poll.UntilAsync(
+                "the observer votes", async () => await lab.Cluster.GetQuorumAsync(Token) is { Voters.Count: 3, Needed: 2 });
 
-            await SurvivesTheLossOfThePrimaryAsync(lab, whileLost: old => Poll.UntilAsync("the quorum finds the lost node unhealthy", async () =>
-                (await lab.Cluster.GetNodeHealthAsync(Token)).Single(node => node.Name == old).Consensus == HealthState.Unhealthy));
+            await SurvivesTheLossOfThePrimaryAsync(
+                lab,
+                whileLost: old => Poll.UntilAsync("the quorum finds the lost node unhealthy", async () =>
+                    (await lab.Cluster.GetNodeHealthAsync(Token)).Single(node => node.Name == old).Consensus == HealthState.Unhealthy));
         }
         finally
         {
@@ -84,7 +87,8 @@ public sealed class DocumentedConfigurationTests
         var old = await lab.PrimaryAsync();
         await lab.InsertAsync(old, "kept", 100);
         await lab.UntilReplayedAsync();
-        await Poll.UntilAsync("a standby could be elected", async () => (await lab.Cluster.RehearseElectionAsync(Token)).Winner is not null);
+        await Poll.UntilAsync(
+            "a standby could be elected", async () => (await lab.Cluster.RehearseElectionAsync(Token)).Winner is not null);
 
         await lab.PowerOffAsync(old);
 
@@ -93,7 +97,8 @@ public sealed class DocumentedConfigurationTests
         await (whileLost?.Invoke(old) ?? Task.CompletedTask);
         await lab.PowerOnAsync(old);
         await Poll.UntilAsync("every other node streams from the new primary", async () =>
-            await lab.SqlAsync(next, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == $"{lab.Config.Nodes.Count - 1}");
+            await lab.SqlAsync(next, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'")
+                == $"{lab.Config.Nodes.Count - 1}");
         Assert.Equal("100", await lab.SqlAsync(next, "SELECT count(*) FROM kept"));
     }
 
@@ -105,6 +110,7 @@ public sealed class DocumentedConfigurationTests
 
         protected override bool Synchronous => Settings.GetValueOrDefault("synchronous.mode") != "performance";
 
-        protected override Dictionary<string, string> Settings => settings.Split(' ').Select(setting => setting.Split('=')).ToDictionary(pair => pair[0], pair => pair[1]);
+        protected override Dictionary<string, string> Settings =>
+            settings.Split(' ').Select(setting => setting.Split('=')).ToDictionary(pair => pair[0], pair => pair[1]);
     }
 }

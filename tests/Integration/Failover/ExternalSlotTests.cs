@@ -38,7 +38,8 @@ public sealed class ExternalSlotTests(ExternalSlotLab lab) : IClassFixture<Exter
             await WriteSegmentsAsync("pg02");
             await lab.WaitUntilLedAndSoundAsync();
             await lab.EndPostmasterAsync("pg02", UnixSignal.Kill);
-            await Poll.UntilAsync("another node is the primary", async () => await lab.PrimaryAsync() is "pg01" or "pg03", SlotQueries.Patience);
+            await Poll.UntilAsync(
+                "another node is the primary", async () => await lab.PrimaryAsync() is "pg01" or "pg03", SlotQueries.Patience);
             await lab.WaitUntilLedAndSoundAsync();
             var primary = await lab.PrimaryAsync();
             await WriteSegmentsAsync(primary);
@@ -64,7 +65,8 @@ public sealed class ExternalSlotTests(ExternalSlotLab lab) : IClassFixture<Exter
         {
             await Poll.UntilAsync("the plan names the slot, and no other", async () =>
                 (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks
-                    .Any(c => c is { Name: "UndeclaredSlots", Status: CheckStatus.Warning } && c.Evidence.EndsWith(": site_b", StringComparison.Ordinal)));
+                    .Any(c => c is { Name: "UndeclaredSlots", Status: CheckStatus.Warning }
+                        && c.Evidence.EndsWith(": site_b", StringComparison.Ordinal)));
             Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c.Name == "UndeclaredSlots");
         }
         finally
@@ -77,7 +79,8 @@ public sealed class ExternalSlotTests(ExternalSlotLab lab) : IClassFixture<Exter
     {
         for (var i = 0; i < 2; i++)
         {
-            await lab.SqlAsync(primary, "SELECT pg_logical_emit_message(false, 'it', '')::text", "SELECT pg_switch_wal()::text", "CHECKPOINT");
+            await lab.SqlAsync(
+                primary, "SELECT pg_logical_emit_message(false, 'it', '')::text", "SELECT pg_switch_wal()::text", "CHECKPOINT");
         }
     }
 

@@ -43,11 +43,13 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
     {
         public Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => inner.GetStatusAsync(cancellationToken);
 
-        public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken) => inner.VouchAsync(leader, term, storeIsFull, cancellationToken);
+        public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken) =>
+            inner.VouchAsync(leader, term, storeIsFull, cancellationToken);
 
         public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => inner.VoteAsync(cancellationToken);
 
-        public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) => inner.GetUnloggedTablesAsync(cancellationToken);
+        public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
+            inner.GetUnloggedTablesAsync(cancellationToken);
 
         public Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken) =>
             inner.InspectServerAsync(upstreams, cancellationToken);
@@ -61,10 +63,12 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
         public Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken) =>
             faults.DoAsync("checkpoint", () => inner.CheckpointAsync(operation, cancellationToken));
 
-        public Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken) =>
+        public Task<PostgresShutdown> StopPrimaryAsync(
+            OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken) =>
             faults.DoAsync("stop", () => inner.StopPrimaryAsync(operation, target, expiry, cancellationToken));
 
-        public Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken) => inner.RestartPrimaryAsync(operation, cancellationToken);
+        public Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken) =>
+            inner.RestartPrimaryAsync(operation, cancellationToken);
 
         public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) =>
             faults.DoAsync("prove", () => inner.WaitForReplayAsync(lsn, cancellationToken));
@@ -79,39 +83,49 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
         public Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken) =>
             faults.DoAsync(faults._promoted ? "follow" : "cascade", () => inner.FollowAsync(operation, upstream, cancellationToken));
 
-        public Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) => inner.SurveyAsync(others, cancellationToken);
+        public Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
+            inner.SurveyAsync(others, cancellationToken);
 
-        public Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken) =>
+        public Task AdoptAsync(
+            OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken) =>
             inner.AdoptAsync(operation, systemIdentifier, upstream, cancellationToken);
 
-        public Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken) =>
+        public Task<string> MakeServerAsync(
+            OperationToken operation, string locale, string encoding, CancellationToken cancellationToken) =>
             faults.DoAsync("initdb", () => inner.MakeServerAsync(operation, locale, encoding, cancellationToken));
 
         public Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
             faults.DoAsync("begin", () => inner.BeginServerAsync(operation, cancellationToken));
 
-        public Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken) => inner.DiscardServerAsync(operation, cancellationToken);
+        public Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
+            inner.DiscardServerAsync(operation, cancellationToken);
 
         public Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
             inner.InspectRejoinAsync(upstream, cancellationToken);
 
-        public Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken) =>
+        public Task<RejoinOutcome> RejoinAsync(
+            OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken) =>
             inner.RejoinAsync(operation, upstream, order, cancellationToken);
 
-        public Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken) => inner.RestartServerAsync(operation, cancellationToken);
+        public Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
+            inner.RestartServerAsync(operation, cancellationToken);
 
-        public Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) => inner.GetSessionsAsync(cancellationToken);
+        public Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
+            inner.GetSessionsAsync(cancellationToken);
 
-        public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) => inner.CancelJobAsync(id, actor, cancellationToken);
+        public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) =>
+            inner.CancelJobAsync(id, actor, cancellationToken);
 
-        public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) => inner.AdjustRolesAsync(request, cancellationToken);
+        public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) =>
+            inner.AdjustRolesAsync(request, cancellationToken);
     }
 
     private sealed class Keeper(IPoolerAgent inner, FaultyPeers faults) : IPoolerAgent
     {
         public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => inner.GetAsync(cancellationToken);
 
-        public Task<PauseLease> PauseAsync(string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) =>
+        public Task<PauseLease> PauseAsync(
+            string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) =>
             faults.DoAsync("pause", () => inner.PauseAsync(leaseId, holder, timeout, expiry, cancellationToken));
 
         public Task PreparePauseAsync(CancellationToken cancellationToken) => inner.PreparePauseAsync(cancellationToken);
@@ -121,9 +135,11 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
         public Task<bool> FinishAsync(string leaseId, CancellationToken cancellationToken) => inner.FinishAsync(leaseId, cancellationToken);
 
-        public Task<int> DropStraysAsync(PoolerTarget target, CancellationToken cancellationToken) => inner.DropStraysAsync(target, cancellationToken);
+        public Task<int> DropStraysAsync(PoolerTarget target, CancellationToken cancellationToken) =>
+            inner.DropStraysAsync(target, cancellationToken);
 
-        public Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken) => inner.RestartAsync(mayDrop, planOnly, cancellationToken);
+        public Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken) =>
+            inner.RestartAsync(mayDrop, planOnly, cancellationToken);
 
         public Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken) =>
             faults.DoAsync("repoint", () => inner.ConfirmTargetAsync(target, cancellationToken));

@@ -19,14 +19,18 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
 
         // An agent that is frozen while its server lives is no reason to make a second primary.
         agent.Signal(UnixSignal.Stop);
-        Assert.Equal(Reason.OldPrimaryStillRunning, (await RefusalAsync(new FailoverRequest { Force = true, AllowDataLoss = true }))!.Reason);
+        Assert.Equal(
+            Reason.OldPrimaryStillRunning, (await RefusalAsync(new FailoverRequest { Force = true, AllowDataLoss = true }))!.Reason);
 
         lab.Postmaster(old).Signal(UnixSignal.Kill);
         agent.Signal(UnixSignal.Kill);
         await agent.WaitForExitAsync(TimeProvider.System, Token);
-        await Poll.UntilAsync("the old primary is gone", async () => (await RefusalAsync(new FailoverRequest()))?.Reason == Reason.ForceRequired);
+        await Poll.UntilAsync(
+            "the old primary is gone", async () => (await RefusalAsync(new FailoverRequest()))?.Reason == Reason.ForceRequired);
 
-        await Poll.UntilAsync("its lease has ended", async () => (await RefusalAsync(new FailoverRequest { Force = true }))?.Reason != Reason.OldPrimaryStillRunning);
+        await Poll.UntilAsync(
+            "its lease has ended",
+            async () => (await RefusalAsync(new FailoverRequest { Force = true }))?.Reason != Reason.OldPrimaryStillRunning);
 
         // Under its agent's dead hand its pooler cannot be paused; Force goes on without it.
         var request = new FailoverRequest { Force = true, Why = "host gone", Actor = "it" };
@@ -36,7 +40,8 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error} {string.Join(" | ", report.Steps)}");
         Assert.True(report.Forced);
         Assert.NotEqual(old, report.NewPrimary);
-        await Poll.UntilAsync("writes reach the new primary", async () => await lab.WriteThroughAsync("app") == lab.PortOf(report.NewPrimary!));
+        await Poll.UntilAsync(
+            "writes reach the new primary", async () => await lab.WriteThroughAsync("app") == lab.PortOf(report.NewPrimary!));
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
 
@@ -62,7 +67,9 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
         await UntilReadAsync("its agent is silent");
 
         await lab.EndPostmasterAsync(old, UnixSignal.Kill);
-        await Poll.UntilAsync("nobody streams", async () => (await lab.Cluster.GetNodesAsync(Token)).Count(n => n.State == NodeState.NotStreaming) == standbys.Length);
+        await Poll.UntilAsync(
+            "nobody streams",
+            async () => (await lab.Cluster.GetNodesAsync(Token)).Count(n => n.State == NodeState.NotStreaming) == standbys.Length);
         await UntilReadAsync("the primary is gone");
         foreach (var standby in standbys)
         {
@@ -90,7 +97,10 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
 
         async Task UntilReadAsync(string when)
         {
-            foreach (var request in new[] { new ReadRequest(), new ReadRequest { PastLsn = written }, new ReadRequest { MaxLag = TimeSpan.FromMinutes(10) } })
+            foreach (var request in new[]
+            {
+                new ReadRequest(), new ReadRequest { PastLsn = written }, new ReadRequest { MaxLag = TimeSpan.FromMinutes(10) }
+            })
             {
                 // A look that fails on a busy machine is no verdict.
                 PgClusterException? last = null;
@@ -117,7 +127,8 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
         using var http = new HttpClient();
         await Poll.UntilAsync($"/replica{query} of {node} is {status}", async () =>
         {
-            using var answer = await http.GetAsync(new Uri(new Uri(lab.Info.Servers.Single(s => s.Name == node).Http), "/replica" + query), Token);
+            using var answer = await http.GetAsync(
+                new Uri(new Uri(lab.Info.Servers.Single(s => s.Name == node).Http), "/replica" + query), Token);
             return (int)answer.StatusCode == status;
         });
     }

@@ -28,8 +28,12 @@ public sealed class FullStoreTests(FastLeaderLab lab)
                 return Stopwatch.GetElapsedTime(began) > 3 * lab.Config.Leader.Ttl;
             });
 
-            Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c is { Name: "StoreSpace", Status: CheckStatus.Failed, Reason: Reason.StoreFull });
-            Assert.Contains((await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks, c => c is { Status: CheckStatus.Failed, Reason: Reason.StoreFull });
+            Assert.Contains(
+                await lab.Cluster.CheckAsync(Token),
+                c => c is { Name: "StoreSpace", Status: CheckStatus.Failed, Reason: Reason.StoreFull });
+            Assert.Contains(
+                (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks,
+                c => c is { Status: CheckStatus.Failed, Reason: Reason.StoreFull });
         }
         finally
         {

@@ -5,7 +5,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>Whatever dies in the middle: clients are let through within the expiry, there is one primary, nothing acknowledged is lost.</summary>
+/// <summary>
+/// Whatever dies in the middle: clients are let through within the expiry, there is one primary, nothing acknowledged is lost.
+/// </summary>
 [Collection<PlainCluster>]
 public sealed class KilledTests(ClusterLab lab)
 {
@@ -156,8 +158,8 @@ public sealed class KilledTests(ClusterLab lab)
             etcd.Signal(UnixSignal.Continue);
         }
 
-        // Without its store the old primary stops before its lease ends, and what the store last heard of it may look sound for a moment more; whoever leads
-        // afterwards, one does.
+        // Without its store the old primary stops before its lease ends, and what the store last heard of it may look sound for a moment
+        // more; whoever leads afterwards, one does.
         await lab.WaitUntilLedAndSoundAsync();
         await lab.WriteThroughAsync("app");
     }

@@ -29,7 +29,11 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
 
         await ExecuteAsync("CREATE TABLE IF NOT EXISTS it_changes (i int)");
         using var consumer = StartConsumer(out var output);
-        await Poll.UntilAsync("the slot has begun", async () => await ScalarAsync($"SELECT 1 FROM pg_replication_slots WHERE slot_name = '{Slot}' AND confirmed_flush_lsn IS NOT NULL") is not null, ToCopy);
+        await Poll.UntilAsync(
+            "the slot has begun",
+            async () => await ScalarAsync(
+                $"SELECT 1 FROM pg_replication_slots WHERE slot_name = '{Slot}' AND confirmed_flush_lsn IS NOT NULL") is not null,
+            ToCopy);
         using var writing = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var written = WriteAsync(writing.Token);
         try
@@ -37,13 +41,17 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
             foreach (var crash in new[] { false, true, false })
             {
                 // The consumer had the slot before anybody could mark it.
-                await Poll.UntilAsync("every standby has a copy of the slot", async () => (await CheckAsync("LogicalSlots")).Status == CheckStatus.Passed, ToCopy);
+                await Poll.UntilAsync(
+                    "every standby has a copy of the slot", async () => (await CheckAsync("LogicalSlots")).Status == CheckStatus.Passed,
+                    ToCopy);
                 var old = await lab.PrimaryAsync();
                 if (crash)
                 {
                     await lab.KillAsync("agent-" + old);
                     await lab.EndPostmasterAsync(old, UnixSignal.Kill);
-                    await Poll.UntilAsync("another node leads", async () => await lab.PrimaryAsync() is var next && next != old && next != "nobody", TimeSpan.FromSeconds(40));
+                    await Poll.UntilAsync(
+                        "another node leads", async () => await lab.PrimaryAsync() is var next && next != old && next != "nobody",
+                        TimeSpan.FromSeconds(40));
                     await lab.StartAgainAsync("agent-" + old);
                 }
                 else
@@ -56,7 +64,8 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
 
             await writing.CancelAsync();
             var last = await written;
-            await Poll.UntilAsync("the consumer has the last change", async () => Read(await File.ReadAllTextAsync(output, Token)).Contains(last), ToCopy);
+            await Poll.UntilAsync(
+                "the consumer has the last change", async () => Read(await File.ReadAllTextAsync(output, Token)).Contains(last), ToCopy);
             Assert.Empty(Enumerable.Range(1, last).Except(Read(await File.ReadAllTextAsync(output, Token))));
             await Poll.UntilAsync("no slot is left behind", async () => await LeftoversAsync() == 0, TimeSpan.FromSeconds(30));
         }
@@ -80,19 +89,23 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
         {
             var plan = (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
             var unlogged = plan.Checks.Single(c => c.Name == "UnloggedTables");
-            Assert.Equal((CheckStatus.Warning, true), (unlogged.Status, unlogged.Evidence.EndsWith("postgres.public.it_carts", StringComparison.Ordinal)));
+            Assert.Equal(
+                (CheckStatus.Warning, true),
+                (unlogged.Status, unlogged.Evidence.EndsWith("postgres.public.it_carts", StringComparison.Ordinal)));
             var slots = plan.Checks.Single(c => c.Name == "Slots");
             Assert.Equal((CheckStatus.Failed, true), (slots.Status, slots.Evidence.EndsWith("it_lost", StringComparison.Ordinal)));
 
             await FailOverAsync(new FailoverRequest { Actor = "it@here", Force = true });
             await lab.WaitUntilLedAndSoundAsync();
 
-            await Poll.UntilAsync("nothing of it is left on the old primary", async () => await LeftoversAsync() == 0, TimeSpan.FromSeconds(30));
+            await Poll.UntilAsync(
+                "nothing of it is left on the old primary", async () => await LeftoversAsync() == 0, TimeSpan.FromSeconds(30));
         }
         finally
         {
             await ExecuteAsync("DROP TABLE it_carts");
-            await ExecuteAsync("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'it_lost'", patient: true);
+            await ExecuteAsync(
+                "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = 'it_lost'", patient: true);
         }
     }
 
@@ -101,7 +114,8 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
         await lab.WaitUntilSoundAsync();
         await ExecuteAsync("ALTER SYSTEM SET wal_level = logical");
         await ExecuteAsync("SELECT pg_reload_conf()");
-        await Poll.UntilAsync("the setting waits or is in force", async () => (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.PendingRestart) || await ScalarAsync("SHOW wal_level") == "logical");
+        await Poll.UntilAsync("the setting waits or is in force", async () =>
+            (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.PendingRestart) || await ScalarAsync("SHOW wal_level") == "logical");
         await RestartPendingAsync();
         await lab.WaitUntilSoundAsync();
     }
@@ -134,7 +148,9 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
     {
         var primary = await lab.PrimaryAsync();
         var standbys = lab.Config.Nodes.Where(n => n.Name != primary);
-        return (await Task.WhenAll(standbys.Select(async n => (await lab.Peers.Node(n.Name).GetStatusAsync(Token)).Postgres.Slots.Count(s => s is { Logical: true, Synced: false })))).Sum();
+        return (await Task.WhenAll(standbys.Select(async n =>
+            (await lab.Peers.Node(n.Name).GetStatusAsync(Token)).Postgres.Slots.Count(s => s is { Logical: true, Synced: false }))))
+            .Sum();
     }
 
     private System.Diagnostics.Process StartConsumer(out string output)
@@ -142,9 +158,14 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
         // It connects anew by itself, to whichever server accepts writes.
         var nodes = lab.Config.Nodes;
         output = Path.Combine(Path.GetTempPath(), $"it-{Guid.NewGuid():n}.changes");
-        var where = $"host={string.Join(',', nodes.Select(n => n.Host))} port={string.Join(',', nodes.Select(n => n.Port))} user=postgres passfile={lab.Info.PasswordFile} dbname=postgres target_session_attrs=read-write";
+        var where =
+            $"host={string.Join(',', nodes.Select(n => n.Host))} port={string.Join(',', nodes.Select(n => n.Port))} user=postgres "
+                + $"passfile={lab.Info.PasswordFile} dbname=postgres target_session_attrs=read-write";
         return System.Diagnostics.Process.Start(Path.Combine(PostgresBinaries.Find(null), "pg_recvlogical"),
-            ["--dbname", where, "--slot", Slot, "--create-slot", "--plugin", "test_decoding", "--start", "--file", output, "--status-interval", "1", "--fsync-interval", "1"]);
+            [
+                "--dbname", where, "--slot", Slot, "--create-slot", "--plugin", "test_decoding", "--start", "--file", output,
+                "--status-interval", "1", "--fsync-interval", "1"
+            ]);
     }
 
     private async Task<int> WriteAsync(CancellationToken cancellationToken)
@@ -167,7 +188,8 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
 
     /// <summary>What the consumer got of the table: <c>table public.it_changes: INSERT: i[integer]:17</c>.</summary>
     private static IEnumerable<int> Read(string changes) => changes.Split('\n')
-        .Where(l => l.Contains(" public.it_changes: INSERT: ", StringComparison.Ordinal)).Select(l => int.Parse(l[(l.LastIndexOf(':') + 1)..], CultureInfo.InvariantCulture));
+        .Where(l => l.Contains(" public.it_changes: INSERT: ", StringComparison.Ordinal))
+        .Select(l => int.Parse(l[(l.LastIndexOf(':') + 1)..], CultureInfo.InvariantCulture));
 
     private async Task<bool> TryAsync(string sql)
     {
@@ -197,7 +219,9 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
     {
         var leader = await lab.PrimaryAsync();
         var primary = lab.Config.Nodes.FirstOrDefault(n => n.Name == leader) ?? lab.Config.Nodes[0];
-        await using var connection = new NpgsqlConnection($"Host={primary.Host};Port={primary.Port};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false;Timeout=5");
+        await using var connection = new NpgsqlConnection(
+            $"Host={primary.Host};Port={primary.Port};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;"
+                + $"Pooling=false;Timeout=5");
         await connection.OpenAsync(CancellationToken.None);
         await using var command = new NpgsqlCommand(sql, connection);
         return (await command.ExecuteScalarAsync(CancellationToken.None))?.ToString();

@@ -7,7 +7,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>
-/// Three hosts, each with PostgreSQL, its agent and a member of etcd, one of which is cut off without a word: the cluster of the fault suite, as it is made of namespaces.
+/// Three hosts, each with PostgreSQL, its agent and a member of etcd, one of which is cut off without a word: the cluster of the fault
+/// suite, as it is made of namespaces.
 /// </summary>
 [Trait("Run", "all")]
 public sealed class LostHostTests
@@ -25,7 +26,11 @@ public sealed class LostHostTests
     [Fact(Explicit = true)]
     public async Task On_the_network_of_the_hosts()
     {
-        var options = new HostedClusterOptions { Agent = TestAgent.Path, Settings = new Dictionary<string, string> { ["leader.ttl"] = "3s", ["etcd.timeout"] = "1s" } };
+        var options = new HostedClusterOptions
+        {
+            Agent = TestAgent.Path,
+            Settings = new Dictionary<string, string> { ["leader.ttl"] = "3s", ["etcd.timeout"] = "1s" }
+        };
         var network = HubTest.OpenNetwork();
         await using var cluster = new HostCluster(network, EtcdLayout.Shared, options);
         await cluster.StartAsync(Token);
@@ -65,7 +70,8 @@ public sealed class LostHostTests
                         var nodes = await cluster.Client.GetNodesAsync(Token);
                         seen = string.Join("; ", nodes.Select(n => $"{n.Name} {n.Role} {n.State} {n.Evidence}"));
                         primary = nodes.SingleOrDefault(n => n is { Role: NodeRole.Primary, State: NodeState.Running })?.Name ?? "";
-                        return nodes.Count(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary) == nodes.Count - 1
+                        return nodes.Count(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary)
+                            == nodes.Count - 1
                             && nodes.Select(n => n.Timeline).Distinct().Count() == 1
                             && await PrimaryAsync(cluster) == primary;
                     }

@@ -3,5 +3,6 @@ namespace PgCluster.Tests.Integration.Failover;
 /// <summary>A cluster in which no node takes over by itself.</summary>
 public sealed class ManualLab : ClusterLab
 {
-    protected override Dictionary<string, string> Settings => new() { ["failover.mode"] = "manual", ["leader.ttl"] = "3s", ["etcd.timeout"] = "1s" };
+    protected override Dictionary<string, string> Settings =>
+        new() { ["failover.mode"] = "manual", ["leader.ttl"] = "3s", ["etcd.timeout"] = "1s" };
 }

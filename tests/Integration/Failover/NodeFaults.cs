@@ -16,7 +16,8 @@ internal static class NodeFaults
     public static async Task<string[]> SettledNodesAsync(this ClusterLab lab)
     {
         await lab.WaitUntilLedAndSoundAsync();
-        await Poll.UntilAsync("one synchronous policy is on record", async () => await lab.RecordedAsync() is { Count: > 0, Previous: null });
+        await Poll.UntilAsync(
+            "one synchronous policy is on record", async () => await lab.RecordedAsync() is { Count: > 0, Previous: null });
         var primary = await lab.PrimaryAsync();
         return [primary, .. lab.Config.Nodes.Select(n => n.Name).Where(n => n != primary)];
     }
@@ -89,7 +90,8 @@ internal static class NodeFaults
         Reason.PlaygroundFailed, Poll.Budget, TimeProvider.System, Token);
 
     /// <summary>Stops every process of a node's PostgreSQL, as a hung disk does, until the result is disposed.</summary>
-    public static IDisposable Hang(this ClusterLab lab, string node) => Freeze([lab.Postmaster(node), .. DataDirectoryProcesses.FindAll(lab.DataOf(node))]);
+    public static IDisposable Hang(this ClusterLab lab, string node) =>
+        Freeze([lab.Postmaster(node), .. DataDirectoryProcesses.FindAll(lab.DataOf(node))]);
 
     public static IDisposable Freeze(params IReadOnlyList<ProcessIdentity> processes) => new Frozen(processes);
 
@@ -115,7 +117,8 @@ internal static class NodeFaults
             Directory.Delete(to, recursive: true);
         }
 
-        await ProgramRunner.RunCheckedAsync(new ProgramCommand("cp", ["-a", from, to]), Reason.PlaygroundFailed, Poll.Budget, TimeProvider.System, Token);
+        await ProgramRunner.RunCheckedAsync(
+            new ProgramCommand("cp", ["-a", from, to]), Reason.PlaygroundFailed, Poll.Budget, TimeProvider.System, Token);
     }
 
     public static Task UntilNoLeaderAsync(this ClusterLab lab) =>

@@ -23,7 +23,8 @@ public sealed class NodeJobTests(ClusterLab lab)
             Assert.Equal(("base backup", primary), (job.Kind, job.Upstream));
             await Poll.UntilAsync("the report in etcd has the job", async () =>
                 NodeReport.FromJson((await lab.Store.GetAsync(StoreKeys.Nodes + node, Token))?.Value ?? "")?.Job?.Id == job.Id);
-            var vote = await Assert.ThrowsAsync<PgClusterException>(() => lab.Peers.Node(node).VoteAsync(Token).WaitAsync(Poll.Budget, Token));
+            var vote = await Assert.ThrowsAsync<PgClusterException>(
+                () => lab.Peers.Node(node).VoteAsync(Token).WaitAsync(Poll.Budget, Token));
             Assert.Contains($"there is a leader: {primary}", vote.Message, StringComparison.Ordinal);
 
             var other = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.CancelJobAsync(node, "1", "it@here", Token));
@@ -86,7 +87,8 @@ public sealed class NodeJobTests(ClusterLab lab)
 
     private ProcessIdentity? FindBaseBackup(string node)
     {
-        foreach (var process in Directory.EnumerateDirectories("/proc").Select(Path.GetFileName).Where(name => name!.All(char.IsAsciiDigit)))
+        foreach (var process in Directory.EnumerateDirectories("/proc").Select(Path.GetFileName)
+            .Where(name => name!.All(char.IsAsciiDigit)))
         {
             try
             {

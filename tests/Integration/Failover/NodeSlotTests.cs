@@ -21,7 +21,8 @@ public sealed class NodeSlotTests(SlotLab lab) : IClassFixture<SlotLab>
         await lab.UntilSqlAsync("pg02", "SELECT count(xmin) = 2 FROM pg_replication_slots");
         await lab.SqlAsync("pg02", "CREATE TABLE t AS SELECT generate_series(1, 10000) AS id", "DELETE FROM t");
         await Poll.UntilAsync(
-            "VACUUM removes the rows", async () => await lab.SqlAsync("pg02", "VACUUM t", "SELECT pg_relation_size('t')") == "0", SlotQueries.Patience);
+            "VACUUM removes the rows", async () => await lab.SqlAsync("pg02", "VACUUM t", "SELECT pg_relation_size('t')") == "0",
+            SlotQueries.Patience);
         await lab.UntilSqlAsync(
             "pg01", "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) = 'pgcluster_pg02 pgcluster_pg03' FROM pg_replication_slots");
         Assert.Equal(CheckStatus.Passed, (await lab.Cluster.CheckAsync(ClusterLab.Token)).Single(c => c.Name == "SlotHorizon").Status);
@@ -34,7 +35,8 @@ public sealed class NodeSlotTests(SlotLab lab) : IClassFixture<SlotLab>
         await lab.SqlAsync("pg03", "ALTER SYSTEM SET primary_slot_name = 'left_behind'", "SELECT pg_reload_conf()");
 
         // The file, because the running server still has its old value until it has processed the reload.
-        await lab.UntilSqlAsync("pg03", "SELECT bool_and(setting = 'pgcluster_pg03') FROM pg_file_settings WHERE name = 'primary_slot_name'");
+        await lab.UntilSqlAsync(
+            "pg03", "SELECT bool_and(setting = 'pgcluster_pg03') FROM pg_file_settings WHERE name = 'primary_slot_name'");
         await lab.WaitUntilSoundAsync();
     }
 }

@@ -30,14 +30,22 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         Assert.Equal("suspended by it@here: a new disk", (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == node).Suspended);
         Assert.Equal([suspension], (await lab.Cluster.GetClusterAsync(Token)).SuspendedNodes);
         Assert.Equal("Suspended", (await lab.Cluster.GetNodeHealthAsync(Token)).Single(h => h.Name == node).Administrative);
-        Assert.Contains("a new disk", string.Join(", ", (await lab.Cluster.RehearseElectionAsync(Token)).Candidates.Single(c => c.Node == node).Reasons), StringComparison.Ordinal);
-        Assert.Contains("a new disk", string.Join(", ", (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates.Single(c => c.Node == node).Reasons), StringComparison.Ordinal);
+        Assert.Contains(
+            "a new disk",
+            string.Join(", ", (await lab.Cluster.RehearseElectionAsync(Token)).Candidates.Single(c => c.Node == node).Reasons),
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "a new disk",
+            string.Join(
+                ", ", (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates.Single(c => c.Node == node).Reasons),
+            StringComparison.Ordinal);
         Assert.Equal(other, (await lab.Cluster.FindReadNodeAsync(new ReadRequest(), Token)).Name);
         await Poll.UntilAsync("its agent says so", async () => await ReplicaAsync(node) == HttpStatusCode.ServiceUnavailable);
         Assert.Equal(HttpStatusCode.OK, await ReplicaAsync(other));
 
         // Without the other one the policy would not hold.
-        var refused = (await lab.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = other, Why = "too", Actor = "it@here" }, Token)).Plan.Refusal;
+        var refused = (await lab.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = other, Why = "too", Actor = "it@here" }, Token))
+            .Plan.Refusal;
         Assert.Equal(Reason.NodeNeeded, refused?.Reason);
 
         // The primary is lost, and only the other one takes over, however well this one is.
@@ -50,7 +58,8 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         Assert.Equal(suspension, await lab.Cluster.ResumeNodeAsync(node, "it@here", Token));
         Assert.Null(await lab.Cluster.ResumeNodeAsync(node, "it@here", Token));
         await Poll.UntilAsync("it serves reads again", async () => await ReplicaAsync(node) == HttpStatusCode.OK);
-        Assert.Equal(["resume-node", "suspend-node"], (await lab.Cluster.GetHistoryAsync(Token)).Select(r => r.Kind).Where(k => k.EndsWith("-node", StringComparison.Ordinal)).Take(2));
+        Assert.Equal(["resume-node", "suspend-node"], (await lab.Cluster.GetHistoryAsync(Token)).Select(r => r.Kind)
+            .Where(k => k.EndsWith("-node", StringComparison.Ordinal)).Take(2));
         await lab.WaitUntilSoundAsync();
     }
 
@@ -61,7 +70,14 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         var node = await lab.PrimaryAsync();
         await lab.WaitForListAsync(node, "one standby is named", l => l.Count == 1);
         await using var meter = await lab.StartWritersAsync(8);
-        var request = new NodeSuspensionRequest { Node = node, Drain = true, Length = TimeSpan.FromMinutes(10), Why = "a new kernel", Actor = "it@here" };
+        var request = new NodeSuspensionRequest
+        {
+            Node = node,
+            Drain = true,
+            Length = TimeSpan.FromMinutes(10),
+            Why = "a new kernel",
+            Actor = "it@here"
+        };
         var operation = await lab.Cluster.PrepareAsync(request, Token);
         var plan = operation.Plan;
 
@@ -90,10 +106,18 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         await lab.WaitForListAsync(primary, "one standby is named", l => l.Count == 1);
         await using var session = new NpgsqlConnection(string.Create(
             CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username={lab.Config.Postgres.User};Database={lab.Config.Postgres.Database};Pooling=false;Application Name=a report;Server Compatibility Mode=NoTypeLoading"));
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username={lab.Config.Postgres.User};Database="
+                + $"{lab.Config.Postgres.Database};Pooling=false;Application Name=a report;Server Compatibility Mode=NoTypeLoading"));
         await session.OpenAsync(Token);
 
-        var suspension = await SuspendAsync(new NodeSuspensionRequest { Node = node, Drain = true, DrainTimeout = TimeSpan.FromSeconds(1), Why = "a new disk", Actor = "it@here" });
+        var suspension = await SuspendAsync(new NodeSuspensionRequest
+        {
+            Node = node,
+            Drain = true,
+            DrainTimeout = TimeSpan.FromSeconds(1),
+            Why = "a new disk",
+            Actor = "it@here"
+        });
 
         var left = Assert.Single(suspension.Sessions!);
         Assert.Equal((node, "a report", session.ProcessID), (left.Node, left.Application, left.Pid));
@@ -121,9 +145,17 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
     [InlineData(60, -1)]
     public async Task A_suspension_of_a_node_has_a_sensible_length(int seconds, int drain)
     {
-        var request = new NodeSuspensionRequest { Node = "pg01", Length = TimeSpan.FromSeconds(seconds), DrainTimeout = TimeSpan.FromSeconds(drain), Why = "w", Actor = "it@here" };
+        var request = new NodeSuspensionRequest
+        {
+            Node = "pg01",
+            Length = TimeSpan.FromSeconds(seconds),
+            DrainTimeout = TimeSpan.FromSeconds(drain),
+            Why = "w",
+            Actor = "it@here"
+        };
 
-        Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PrepareAsync(request, Token))).Reason);
+        Assert.Equal(
+            Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PrepareAsync(request, Token))).Reason);
     }
 
     private async Task<NodeSuspension> SuspendAsync(NodeSuspensionRequest request)

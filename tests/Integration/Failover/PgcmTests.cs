@@ -30,12 +30,16 @@ public sealed class PgcmTests(ClusterLab lab)
         var agents = Agents();
         foreach (var agent in agents)
         {
-            Assert.Equal(HealthCheckResponse.Types.Status.Healthy, (await CallAsync(agent, a => a.health_checkAsync(new Empty(), cancellationToken: Token))).Status);
+            Assert.Equal(
+                HealthCheckResponse.Types.Status.Healthy,
+                (await CallAsync(agent, a => a.health_checkAsync(new Empty(), cancellationToken: Token))).Status);
         }
 
-        await using (await lab.Store.AcquireLockAsync("/master/", new LockHolder("", ""), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
+        await using (await lab.Store.AcquireLockAsync(
+            "/master/", new LockHolder("", ""), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
         {
-            var paused = await Task.WhenAll(agents.Select(a => CallAsync(a, a => a.pauseAsync(new PauseRequest { Timeout = 5, Expiry = 25 }, cancellationToken: Token))));
+            var paused = await Task.WhenAll(agents.Select(
+                a => CallAsync(a, a => a.pauseAsync(new PauseRequest { Timeout = 5, Expiry = 25 }, cancellationToken: Token))));
             Assert.All(paused, p => Assert.Equal(25, (p.ExpiresAt.ToDateTime() - p.CreatedAt.ToDateTime()).TotalSeconds, 3));
             Assert.All(await NodePoolersAsync(), p => Assert.Equal(PoolerState.Paused, p.State));
 
@@ -64,7 +68,8 @@ public sealed class PgcmTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];
-        var error = await Assert.ThrowsAsync<RpcException>(() => CallAsync(agent, a => a.pauseAsync(new PauseRequest { Timeout = 0, Expiry = 25 }, cancellationToken: Token)));
+        var error = await Assert.ThrowsAsync<RpcException>(
+            () => CallAsync(agent, a => a.pauseAsync(new PauseRequest { Timeout = 0, Expiry = 25 }, cancellationToken: Token)));
 
         Assert.Equal((StatusCode.DeadlineExceeded, "exceeded pause timeout"), (error.StatusCode, error.Status.Detail));
         await lab.WaitUntilSoundAsync();
@@ -88,7 +93,8 @@ public sealed class PgcmTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];
-        var unlocked = await Assert.ThrowsAsync<RpcException>(() => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
+        var unlocked = await Assert.ThrowsAsync<RpcException>(
+            () => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
         Assert.Equal(StatusCode.Unknown, unlocked.StatusCode);
 
         var primary = await lab.PrimaryAsync();
@@ -115,10 +121,13 @@ public sealed class PgcmTests(ClusterLab lab)
             });
         }
 
-        await using (await lab.Store.AcquireLockAsync("/master/", new LockHolder("", ""), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
+        await using (await lab.Store.AcquireLockAsync(
+            "/master/", new LockHolder("", ""), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
         {
-            await Poll.UntilAsync("nobody is synchronous", async () => (await lab.Cluster.GetNodesAsync(Token)).All(n => n.SyncState == SyncState.None));
-            var none = await Assert.ThrowsAsync<RpcException>(() => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
+            await Poll.UntilAsync(
+                "nobody is synchronous", async () => (await lab.Cluster.GetNodesAsync(Token)).All(n => n.SyncState == SyncState.None));
+            var none = await Assert.ThrowsAsync<RpcException>(
+                () => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
             Assert.Equal((StatusCode.NotFound, "failed to find sync node"), (none.StatusCode, none.Status.Detail));
         }
 
@@ -131,9 +140,11 @@ public sealed class PgcmTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];
-        await using (await lab.Store.AcquireLockAsync("/master/", new LockHolder("ann", "restart of pg02"), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
+        await using (await lab.Store.AcquireLockAsync(
+            "/master/", new LockHolder("ann", "restart of pg02"), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
         {
-            var refused = await Assert.ThrowsAsync<RpcException>(() => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
+            var refused = await Assert.ThrowsAsync<RpcException>(
+                () => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
             Assert.Contains("held for another operation (restart of pg02)", refused.Status.Detail, StringComparison.Ordinal);
         }
 
@@ -146,5 +157,6 @@ public sealed class PgcmTests(ClusterLab lab)
 
     private async Task<PoolerInfo[]> NodePoolersAsync() => [.. (await lab.Cluster.GetPoolersAsync(Token)).Where(p => p.Node is not null)];
 
-    private static async Task<T> CallAsync<T>(GrpcChannel agent, Func<PgcmClient, AsyncUnaryCall<T>> method) => await method(new PgcmClient(agent));
+    private static async Task<T> CallAsync<T>(GrpcChannel agent, Func<PgcmClient, AsyncUnaryCall<T>> method) =>
+        await method(new PgcmClient(agent));
 }

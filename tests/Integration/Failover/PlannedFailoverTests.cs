@@ -107,7 +107,8 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
         await client.OpenAsync(Token);
         await using var begin = new NpgsqlCommand("BEGIN; SELECT pg_backend_pid()", client);
         var pid = (int)(await begin.ExecuteScalarAsync(Token))!;
-        await using var quick = ClusterConnection.Open(lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.blocker_age"] = "100ms" });
+        await using var quick = ClusterConnection.Open(
+            lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.blocker_age"] = "100ms" });
         OperationPlan plan = null!;
         await Poll.UntilAsync("the open transaction is a blocker", async () =>
         {
@@ -121,7 +122,8 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
         Assert.Contains(pid.ToString(CultureInfo.InvariantCulture), refusal.Message, StringComparison.Ordinal);
 
         var request = new FailoverRequest { BlockerPolicy = BlockerPolicy.Terminate };
-        await using var impatient = ClusterConnection.Open(lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "2s" });
+        await using var impatient = ClusterConnection.Open(
+            lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "2s" });
         var report = await (await impatient.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
@@ -170,7 +172,8 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
             var master = await lab.Store.GetAsync("/master", Token);
             var operation = await lab.Store.GetAsync("/operation", Token);
             var history = await lab.Store.ListAsync("/history/", Token);
-            return $"{master!.ModRevision} {operation?.ModRevision} {history.Entries.Count} {string.Join(",", (await lab.Cluster.GetPoolersAsync(Token)).Select(p => p.State))}";
+            return $"{master!.ModRevision} {operation?.ModRevision} {history.Entries.Count} "
+                + $"{string.Join(",", (await lab.Cluster.GetPoolersAsync(Token)).Select(p => p.State))}";
         }
 
         var before = await SeenAsync();
@@ -191,7 +194,8 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
         var entry = (await lab.Cluster.GetHistoryAsync(Token))[0];
 
         Assert.Equal(report.Id, entry.Id);
-        Assert.Equal(("kernel update", "ann@desk", report.NewPrimary, report.Timeline), (entry.Why, entry.Actor, entry.NewPrimary, entry.Timeline));
+        Assert.Equal(
+            ("kernel update", "ann@desk", report.NewPrimary, report.Timeline), (entry.Why, entry.Actor, entry.NewPrimary, entry.Timeline));
         Assert.Equal(report.Steps, entry.Steps);
         await lab.WaitUntilSoundAsync();
     }
@@ -219,7 +223,9 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
             }
 
             var metrics = await http.GetStringAsync(new Uri(new Uri(server.Http), "/metrics"), Token);
-            Assert.Contains($"pgcluster_primary{{cluster=\"{lab.Info.Name}\",node=\"{server.Name}\"}} {(server.Name == primary ? 1 : 0)}\n", metrics, StringComparison.Ordinal);
+            Assert.Contains(
+                $"pgcluster_primary{{cluster=\"{lab.Info.Name}\",node=\"{server.Name}\"}} {(server.Name == primary ? 1 : 0)}\n", metrics,
+                StringComparison.Ordinal);
         }
     }
 

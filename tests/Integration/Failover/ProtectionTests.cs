@@ -26,11 +26,14 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
             await Poll.UntilAsync("the standby is gone", async () =>
                 (await lab.Peers.Node(primary).GetStatusAsync(Token)).Postgres.Standbys.All(s => s.Name != list.Standbys[0]));
             write = lab.WriteThroughAsync("app");
-            await Poll.UntilAsync("the write has waited for longer than availability would let it", async () => await LongestWaitAsync(primary) > 6);
+            await Poll.UntilAsync(
+                "the write has waited for longer than availability would let it", async () => await LongestWaitAsync(primary) > 6);
             Assert.False(write.IsCompleted, "a commit was acknowledged by too few");
             Assert.Equal(list.Text, (await lab.ListOfAsync(primary)).Text);
             Assert.Equal(changes, (await lab.Cluster.GetHistoryAsync(Token)).Count);
-            Assert.Contains(await lab.Cluster.TestDurabilityAsync(DurabilityScope.Node, Token), v => v.Lost == list.Standbys[1] && v is { Survives: true, CommitsGoOn: false });
+            Assert.Contains(
+                await lab.Cluster.TestDurabilityAsync(DurabilityScope.Node, Token),
+                v => v.Lost == list.Standbys[1] && v is { Survives: true, CommitsGoOn: false });
         }
 
         Assert.Equal(lab.PortOf(primary), await write);
@@ -38,7 +41,8 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
 
         // A primary hands over only where its agent has seen that everybody whom commits wait for is there; else it comes back in place.
         await Poll.UntilAsync("the primary's agent has seen both standbys", async () =>
-            NodeReport.FromJson((await lab.Store.GetAsync(StoreKeys.Nodes + primary, Token))!.Value)!.Postgres.Standbys.Count(s => s.SyncState == SyncState.Quorum) == 2);
+            NodeReport.FromJson((await lab.Store.GetAsync(StoreKeys.Nodes + primary, Token))!.Value)!.Postgres.Standbys
+                .Count(s => s.SyncState == SyncState.Quorum) == 2);
         await using var meter = await lab.StartWritersAsync(16);
         await lab.EndPostmasterAsync(primary, UnixSignal.Kill);
         await lab.WaitUntilSoundAsync();
@@ -81,10 +85,13 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
     private async Task<double> LongestWaitAsync(string primary)
     {
         await using var connection = new NpgsqlConnection(
-            $"Host=127.0.0.1;Port={lab.PortOf(primary)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false;Server Compatibility Mode=NoTypeLoading");
+            $"Host=127.0.0.1;Port={lab.PortOf(primary)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false;"
+                + $"Server Compatibility Mode=NoTypeLoading");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(
-            "SELECT coalesce(max(extract(epoch FROM clock_timestamp() - query_start)), 0)::float8 FROM pg_stat_activity WHERE wait_event = 'SyncRep'", connection);
+            "SELECT coalesce(max(extract(epoch FROM clock_timestamp() - query_start)), 0)::float8 FROM pg_stat_activity WHERE "
+                + "wait_event = 'SyncRep'",
+            connection);
         return (double)(await command.ExecuteScalarAsync(Token))!;
     }
 }

@@ -16,7 +16,8 @@ public sealed class ProxyTests(ClusterLab lab)
         await lab.Store.PutAsync("/it/stream", "initial", null, Token);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var stream = new PrimaryKeyStream(
-            lab.Store, ["/it/stream"], TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(5), TimeProvider.System, NullLogger<PrimaryKeyStream>.Instance);
+            lab.Store, ["/it/stream"], TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(5), TimeProvider.System,
+            NullLogger<PrimaryKeyStream>.Instance);
         var seen = new List<string?>();
         await foreach (var value in stream.ReadAllAsync(stop.Token))
         {
@@ -98,7 +99,8 @@ public sealed class ProxyTests(ClusterLab lab)
 
         await UntilTemplateIsSoundAsync();
 
-        bool IsIt(PreflightCheck check) => check is { Name: "PoolerFollows", Status: CheckStatus.Failed } && check.Evidence.Contains(expected, StringComparison.Ordinal);
+        bool IsIt(PreflightCheck check) =>
+            check is { Name: "PoolerFollows", Status: CheckStatus.Failed } && check.Evidence.Contains(expected, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -112,7 +114,9 @@ public sealed class ProxyTests(ClusterLab lab)
         Task<int> other;
         try
         {
-            await Poll.UntilAsync("the mistake is seen", async () => (await lab.Cluster.CheckAsync(Token)).Any(c => c is { Name: "PoolerFollows", Status: CheckStatus.Failed }));
+            await Poll.UntilAsync(
+                "the mistake is seen",
+                async () => (await lab.Cluster.CheckAsync(Token)).Any(c => c is { Name: "PoolerFollows", Status: CheckStatus.Failed }));
             var from = lab.PortOf(await lab.PrimaryAsync());
             var request = new FailoverRequest { Force = true };
             var failover = (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
@@ -147,7 +151,9 @@ public sealed class ProxyTests(ClusterLab lab)
 
     // Until then the next test's failover would be refused.
     private Task UntilTemplateIsSoundAsync() =>
-        Poll.UntilAsync("the mistake is seen to be gone", async () => (await lab.Cluster.CheckAsync(Token)).Any(c => c is { Name: "PoolerFollows", Status: CheckStatus.Passed }));
+        Poll.UntilAsync(
+            "the mistake is seen to be gone",
+            async () => (await lab.Cluster.CheckAsync(Token)).Any(c => c is { Name: "PoolerFollows", Status: CheckStatus.Passed }));
 
     private string Keeper() => lab.Config.Poolers.Single(p => p.Name == "app").Keeper.ToString();
 }

@@ -23,7 +23,8 @@ public sealed class QuorumTests(ShortDeadlinesLab lab)
         try
         {
             await Poll.UntilAsync("only that list is on record", async () =>
-                await lab.RecordedAsync() is { Previous: null } recorded && list.Contains($"({string.Join(", ", recorded.Standbys)})", StringComparison.Ordinal));
+                await lab.RecordedAsync() is { Previous: null } recorded
+                    && list.Contains($"({string.Join(", ", recorded.Standbys)})", StringComparison.Ordinal));
             await lab.InsertAsync(nodes[0], "listed", 100);
             var rows = int.Parse(await lab.SqlAsync(nodes[0], "SELECT count(*) FROM listed"), CultureInfo.InvariantCulture);
 

@@ -14,7 +14,8 @@ public sealed class RepairLab : ClusterLab
     {
         await KillAsync("agent-" + node);
         await AskAsync(node, "SELECT pg_promote()");
-        await AskAsync(node, "SET synchronous_commit = local; CREATE TABLE only_here AS SELECT i FROM generate_series(1, 1000) i; SELECT 'done'");
+        await AskAsync(
+            node, "SET synchronous_commit = local; CREATE TABLE only_here AS SELECT i FROM generate_series(1, 1000) i; SELECT 'done'");
         await StartAgainAsync("agent-" + node, environment);
         await Poll.UntilAsync("its agent has stopped it", async () =>
             (await Cluster.GetNodesAsync(Token)).Single(n => n.Name == node) is { State: NodeState.Stopped, Role: NodeRole.Primary });
@@ -24,7 +25,8 @@ public sealed class RepairLab : ClusterLab
     {
         await using var connection = new NpgsqlConnection(string.Create(
             CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={PortOf(node)};Passfile={Info.PasswordFile};Username={Config.Postgres.User};Database={Config.Postgres.Database};Pooling=false;Server Compatibility Mode=NoTypeLoading"));
+            $"Host=127.0.0.1;Port={PortOf(node)};Passfile={Info.PasswordFile};Username={Config.Postgres.User};Database="
+                + $"{Config.Postgres.Database};Pooling=false;Server Compatibility Mode=NoTypeLoading"));
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         var answer = await command.ExecuteScalarAsync(Token);

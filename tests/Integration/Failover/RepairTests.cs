@@ -51,7 +51,8 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
 
         // What is left of the timeline that was given up counts for nothing, least of all in an election.
         var timeline = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == primary).Timeline;
-        Assert.Equal(timeline.ToString(CultureInfo.InvariantCulture), await lab.AskAsync(node, $"SELECT ({StandbySnapshot.NewestTimeline})::text"));
+        Assert.Equal(
+            timeline.ToString(CultureInfo.InvariantCulture), await lab.AskAsync(node, $"SELECT ({StandbySnapshot.NewestTimeline})::text"));
     }
 
     [Fact]
@@ -126,7 +127,10 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
     }
 
     private async Task<Reason?> RefusalAsync(string node) =>
-        (await lab.Cluster.PrepareAsync(new RepairRequest { Node = node, Method = RepairMethod.Clone }, Token)).Details.Operation.Refusal?.Reason;
+        (await lab.Cluster.PrepareAsync(new RepairRequest { Node = node, Method = RepairMethod.Clone }, Token))
+            .Details.Operation.Refusal?.Reason;
 
-    private string InodeOf(string node) => new DirectoryInfo(Path.Combine(lab.Info.Servers.Single(s => s.Name == node).DataDirectory, "global")).CreationTimeUtc.ToString("O", CultureInfo.InvariantCulture);
+    private string InodeOf(string node) =>
+        new DirectoryInfo(Path.Combine(lab.Info.Servers.Single(s => s.Name == node).DataDirectory, "global"))
+            .CreationTimeUtc.ToString("O", CultureInfo.InvariantCulture);
 }

@@ -9,7 +9,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>PostgreSQL is restarted on every node while clients write: nobody is elected, nobody sees an error, and no standby stops replaying.</summary>
+/// <summary>
+/// PostgreSQL is restarted on every node while clients write: nobody is elected, nobody sees an error, and no standby stops replaying.
+/// </summary>
 [Collection<FastLeaderCluster>]
 public sealed class RestartTests(FastLeaderLab lab)
 {
@@ -26,7 +28,8 @@ public sealed class RestartTests(FastLeaderLab lab)
 
         await SetEverywhereAsync($"ALTER SYSTEM SET max_connections = {limit + 10}");
         await PendingAsync(3);
-        Assert.All(await lab.Cluster.GetNodesAsync(Token), n => Assert.Equal([$"max_connections: {limit} -> {limit + 10}"], n.PendingSettings));
+        Assert.All(
+            await lab.Cluster.GetNodesAsync(Token), n => Assert.Equal([$"max_connections: {limit} -> {limit + 10}"], n.PendingSettings));
         var (up, gap) = await RestartWhileWritingAsync();
         Assert.Equal(primary, up.Node!.Split(',')[^1]);
         Assert.Equal((0L, 0L, 0L), (gap.LostCommits, gap.DoubledCommits, gap.ClientErrors));
@@ -77,8 +80,11 @@ public sealed class RestartTests(FastLeaderLab lab)
         var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.NeedsOperator, Reason.PostgresUnavailable), (report.Outcome, report.ErrorReason));
-        await Poll.UntilAsync("another node leads and serves", async () => await lab.PrimaryAsync() is var next && next != primary && next != "nobody"
-            && (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.State == PoolerState.Active && p.PointsTo?.EndsWith($":{lab.PortOf(next)}", StringComparison.Ordinal) == true));
+        await Poll.UntilAsync(
+            "another node leads and serves",
+            async () => await lab.PrimaryAsync() is var next && next != primary && next != "nobody"
+                && (await lab.Cluster.GetPoolersAsync(Token)).All(
+                    p => p.State == PoolerState.Active && p.PointsTo?.EndsWith($":{lab.PortOf(next)}", StringComparison.Ordinal) == true));
         Mend(primary);
         await lab.WaitUntilSoundAsync();
         var gap = await meter.StopAsync(CancellationToken.None);
@@ -115,13 +121,16 @@ public sealed class RestartTests(FastLeaderLab lab)
         {
             await using var meter = await lab.StartWritersAsync(4);
             var config = ClusterConfiguration.Load(
-                lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "2s", ["failover.migrate_timeout"] = "4s" }).Config;
+                lab.Info.ConfigFile,
+                new Dictionary<string, string> { ["failover.pause_timeout"] = "2s", ["failover.migrate_timeout"] = "4s" }).Config;
             var request = new FailoverRequest { Actor = "it" };
             var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), request);
             await operation.PlanAsync(Token);
             var report = await operation.RunAsync(null, Token);
 
-            Assert.True((report.Outcome, report.ErrorReason) == (OperationOutcome.RolledBack, Reason.StepTimeout), string.Join(" | ", report.Steps));
+            Assert.True(
+                (report.Outcome, report.ErrorReason) == (OperationOutcome.RolledBack, Reason.StepTimeout),
+                string.Join(" | ", report.Steps));
             await lab.WaitUntilSoundAsync();
             var gap = await meter.StopAsync(CancellationToken.None);
             Assert.Equal(primary, await lab.PrimaryAsync());
@@ -150,7 +159,8 @@ public sealed class RestartTests(FastLeaderLab lab)
         await lab.WaitUntilSoundAsync();
         var timeout = TimeSpan.FromSeconds(8);
         var config = lab.Config with { Failover = lab.Config.Failover with { MigrateTimeout = timeout } };
-        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), new FailoverRequest { Actor = "it" });
+        var operation = FailoverOperation.For(
+            new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), new FailoverRequest { Actor = "it" });
         await operation.PlanAsync(Token);
         var checkpointer = Adapters.Process.ProcessTree.ChildrenTitled(lab.Postmaster(operation.Plan.From!).Pid, "checkpointer").Single();
 
@@ -188,7 +198,9 @@ public sealed class RestartTests(FastLeaderLab lab)
         }
     }
 
-    /// <summary>It runs on, and does not start again before <see cref="Mend"/>. Not by ALTER SYSTEM: its file is the agent's to write as well.</summary>
+    /// <summary>
+    /// It runs on, and does not start again before <see cref="Mend"/>. Not by ALTER SYSTEM: its file is the agent's to write as well.
+    /// </summary>
     private void Break(string node) => File.AppendAllText(ConfigurationOf(node), "shared_preload_libraries = 'no_such_library'\n");
 
     /// <summary>As a whole: it may be started at any moment.</summary>
@@ -199,9 +211,11 @@ public sealed class RestartTests(FastLeaderLab lab)
         File.Move(file + ".new", file, overwrite: true);
     }
 
-    private string ConfigurationOf(string node) => Path.Combine(lab.Info.Servers.Single(s => s.Name == node).DataDirectory, "postgresql.conf");
+    private string ConfigurationOf(string node) =>
+        Path.Combine(lab.Info.Servers.Single(s => s.Name == node).DataDirectory, "postgresql.conf");
 
-    private async Task<int> LimitAsync(string node) => int.Parse((string)(await ExecuteAsync(node, "SHOW max_connections"))!, CultureInfo.InvariantCulture);
+    private async Task<int> LimitAsync(string node) =>
+        int.Parse((string)(await ExecuteAsync(node, "SHOW max_connections"))!, CultureInfo.InvariantCulture);
 
     private async Task<LeaderRecord> LeaderAsync() => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value)!;
 
@@ -209,7 +223,8 @@ public sealed class RestartTests(FastLeaderLab lab)
     {
         await using var connection = new NpgsqlConnection(string.Create(
             CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username={lab.Config.Postgres.User};Database={lab.Config.Postgres.Database};Pooling=false;Server Compatibility Mode=NoTypeLoading"));
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username={lab.Config.Postgres.User};Database="
+                + $"{lab.Config.Postgres.Database};Pooling=false;Server Compatibility Mode=NoTypeLoading"));
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         return await command.ExecuteScalarAsync(Token);

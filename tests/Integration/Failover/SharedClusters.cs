@@ -23,7 +23,9 @@ public sealed class MembersCluster : ICollectionFixture<MembersLab>, IClassFixtu
 [CollectionDefinition]
 public sealed class UpgradeCluster : ICollectionFixture<UpgradeLab>, IClassFixture<SoundCluster<UpgradeLab>>;
 
-/// <summary>Gives each class of a collection a cluster that is sound: what the class before has left, or, where it does not recover, a new one.</summary>
+/// <summary>
+/// Gives each class of a collection a cluster that is sound: what the class before has left, or, where it does not recover, a new one.
+/// </summary>
 /// <param name="lab">The cluster that the classes share.</param>
 public sealed class SoundCluster<TLab>(TLab lab) : IAsyncLifetime
     where TLab : ClusterLab

@@ -5,7 +5,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A primary that serves no clients while its agent runs is replaced if a standby can replace it, and is left to recover otherwise.</summary>
+/// <summary>
+/// A primary that serves no clients while its agent runs is replaced if a standby can replace it, and is left to recover otherwise.
+/// </summary>
 [Collection<ShortDeadlinesCluster>]
 [Trait("Run", "all")]
 public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
@@ -75,7 +77,8 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
 
         // Without this standby no election has a quorum.
         await lab.PowerOffAsync(nodes[1]);
-        await Poll.UntilAsync("its report has expired", async () => await lab.Store.GetAsync(Engine.State.StoreKeys.Nodes + nodes[1], Token) is null);
+        await Poll.UntilAsync(
+            "its report has expired", async () => await lab.Store.GetAsync(Engine.State.StoreKeys.Nodes + nodes[1], Token) is null);
         using (await CrashAndHoldRecoveryAsync(lab, nodes[0]))
         {
             await KeepsItsPostmasterAsync(lab, nodes[0]);
@@ -98,7 +101,8 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
             await lab.StartByHandAsync(primary);
 
             await Poll.UntilAsync(
-                "the poolers are resumed", async () => (await lab.Cluster.GetClusterAsync(Token)).PoolersPaused == 0, lab.Config.Failover.PauseExpiry / 2);
+                "the poolers are resumed", async () => (await lab.Cluster.GetClusterAsync(Token)).PoolersPaused == 0,
+                lab.Config.Failover.PauseExpiry / 2);
         }
         finally
         {

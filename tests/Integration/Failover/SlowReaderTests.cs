@@ -38,20 +38,26 @@ public sealed class SlowReaderTests(ClusterLab lab)
 
         var report = await FailOverPastAsync(primary, reader: "backup");
 
-        Assert.True((report.Outcome, report.ErrorReason) == (OperationOutcome.RolledBack, Reason.StepTimeout), string.Join(" | ", report.Steps));
+        Assert.True(
+            (report.Outcome, report.ErrorReason) == (OperationOutcome.RolledBack, Reason.StepTimeout), string.Join(" | ", report.Steps));
         Assert.Equal(primary, await lab.PrimaryAsync());
     }
 
     private async Task<OperationReport> FailOverPastAsync(string primary, string reader)
     {
         var config = ClusterConfiguration.Load(
-            lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "3s", ["failover.migrate_timeout"] = "5s" }).Config;
-        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), new FailoverRequest { Actor = "it" });
+            lab.Info.ConfigFile,
+            new Dictionary<string, string> { ["failover.pause_timeout"] = "3s", ["failover.migrate_timeout"] = "5s" }).Config;
+        var operation = FailoverOperation.For(
+            new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), new FailoverRequest { Actor = "it" });
         await operation.PlanAsync(Token);
         var received = Directory.CreateTempSubdirectory("pgcluster-received-");
         using var receiver = Process.Start(
             Path.Combine(PostgresBinaries.Find(null), "pg_receivewal"),
-            ["--no-loop", "-D", received.FullName, "-d", $"host=127.0.0.1 port={lab.PortOf(primary)} user=replicator passfile={lab.Info.PasswordFile} application_name={reader}"]);
+            [
+                "--no-loop", "-D", received.FullName, "-d",
+                $"host=127.0.0.1 port={lab.PortOf(primary)} user=replicator passfile={lab.Info.PasswordFile} application_name={reader}"
+            ]);
         try
         {
             await Poll.UntilAsync($"{reader} streams from {primary}", () => StreamsAsync(primary, reader));
@@ -74,7 +80,8 @@ public sealed class SlowReaderTests(ClusterLab lab)
         settings.Pooling = false;
         await using var connection = new NpgsqlConnection(settings.ConnectionString);
         await connection.OpenAsync(Token);
-        await using var command = new NpgsqlCommand("SELECT true FROM pg_stat_replication WHERE application_name = $1 AND state = 'streaming'", connection);
+        await using var command = new NpgsqlCommand(
+            "SELECT true FROM pg_stat_replication WHERE application_name = $1 AND state = 'streaming'", connection);
         command.Parameters.AddWithValue(reader);
         return await command.ExecuteScalarAsync(Token) is true;
     }

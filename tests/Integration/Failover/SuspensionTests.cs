@@ -18,7 +18,8 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         Assert.Equal(suspension with { Cluster = lab.Config.Name }, (await lab.Cluster.GetClusterAsync(Token)).Suspension);
         Assert.True((await lab.Cluster.RehearseElectionAsync(Token)).Suspended);
 
-        // Its agent dies for good, and its lease ends: without the suspension the guard would have stopped the server and another would lead.
+        // Its agent dies for good, and its lease ends: without the suspension the guard would have stopped the server and another would
+        // lead.
         var postmaster = lab.Postmaster(primary);
         await lab.KillAsync("agent-" + primary);
         await Poll.UntilAsync("the lease has ended", async () => await lab.Store.GetAsync(Engine.State.StoreKeys.Leader, Token) is null);
@@ -35,7 +36,8 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         foreach (var standby in lab.Config.Nodes.Where(n => n.Name != primary))
         {
             var log = lab.Info.Processes.Single(p => p.Name == "agent-" + standby.Name).LogFile;
-            await Poll.UntilAsync($"{standby.Name} knows that it may not take over", async () => (await File.ReadAllTextAsync(log, Token)).Contains($"Nobody takes over from {primary}", StringComparison.Ordinal));
+            await Poll.UntilAsync($"{standby.Name} knows that it may not take over", async () =>
+                (await File.ReadAllTextAsync(log, Token)).Contains($"Nobody takes over from {primary}", StringComparison.Ordinal));
         }
 
         Assert.Equal(lab.PortOf(primary), await lab.WriteThroughAsync("app"));
@@ -44,10 +46,13 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         await lab.WaitUntilSoundAsync();
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));
         await Poll.UntilAsync("the leader is guarded again", async () =>
-            Engine.State.LastLeader.FromJson((await lab.Store.GetAsync(Engine.State.StoreKeys.LastLeader, Token))?.Value) is { Unguarded: false });
+            Engine.State.LastLeader.FromJson((await lab.Store.GetAsync(Engine.State.StoreKeys.LastLeader, Token))?.Value)
+                is { Unguarded: false });
 
         // Beside these it may have that nobody could take over.
-        Assert.Equal(["resume", "suspend"], (await lab.Cluster.GetHistoryAsync(Token)).Select(r => r.Kind).Where(k => k is "resume" or "suspend").Take(2));
+        Assert.Equal(
+            ["resume", "suspend"],
+            (await lab.Cluster.GetHistoryAsync(Token)).Select(r => r.Kind).Where(k => k is "resume" or "suspend").Take(2));
         Assert.Null(await lab.Cluster.ResumeAsync("it@here", force: false, Token));
     }
 
@@ -61,7 +66,8 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         var postmaster = lab.Postmaster(standby);
         postmaster.Signal(UnixSignal.Kill);
         await Poll.UntilAsync(
-            "its agent has seen it down", async () => (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == standby).State == NodeState.Crashed);
+            "its agent has seen it down",
+            async () => (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == standby).State == NodeState.Crashed);
         Assert.False(postmaster.IsRunning);
 
         await lab.Cluster.ResumeAsync("it@here", force: false, Token);
@@ -81,7 +87,8 @@ public sealed class SuspensionTests(FastLeaderLab lab)
     [InlineData(8 * 24)]
     public async Task A_suspension_has_a_sensible_length(int hours)
     {
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.SuspendAsync(TimeSpan.FromHours(hours), "w", "it@here", force: false, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(
+            () => lab.Cluster.SuspendAsync(TimeSpan.FromHours(hours), "w", "it@here", force: false, Token));
 
         Assert.Equal(Reason.InvalidArgument, refused.Reason);
         Assert.Contains("7 days", refused.Message, StringComparison.Ordinal);

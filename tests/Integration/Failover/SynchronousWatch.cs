@@ -17,7 +17,8 @@ internal static class SynchronousWatch
         SynchronousPolicyRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Synchronous, ClusterLab.Token))?.Value);
 
     /// <summary>Until the primary enforces a list like this, it alone is on record, and the record says the same.</summary>
-    public static async Task<SynchronousList> WaitForListAsync(this ClusterLab lab, string primary, string what, Func<SynchronousList, bool> isIt, bool settled = true)
+    public static async Task<SynchronousList> WaitForListAsync(
+        this ClusterLab lab, string primary, string what, Func<SynchronousList, bool> isIt, bool settled = true)
     {
         var list = SynchronousList.None;
         await Poll.UntilAsync(what, async () =>

@@ -137,7 +137,8 @@ public sealed class TakeoverTests(FastLeaderLab lab)
         });
 
         await Poll.UntilAsync("the history says why the primary was stopped", async () => (await lab.Cluster.GetHistoryAsync(Token)).Any(
-            r => r.Kind == "step-down" && r.OldPrimary == old && r.Why.Contains("its lease could not be renewed", StringComparison.Ordinal)));
+            r => r.Kind == "step-down" && r.OldPrimary == old
+                && r.Why.Contains("its lease could not be renewed", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -164,8 +165,10 @@ public sealed class TakeoverTests(FastLeaderLab lab)
         await Poll.UntilAsync("standbys stream through their slots of the new leader", StreamThroughSlotsAsync);
     }
 
-    private static IEnumerable<string> SocketsOf(ProcessIdentity process) => new DirectoryInfo($"/proc/{process.Pid}/fd").EnumerateFileSystemInfos()
-        .Select(descriptor => descriptor.LinkTarget).OfType<string>().Where(target => target.StartsWith("socket:", StringComparison.Ordinal));
+    private static IEnumerable<string> SocketsOf(ProcessIdentity process) =>
+        new DirectoryInfo($"/proc/{process.Pid}/fd").EnumerateFileSystemInfos()
+            .Select(descriptor => descriptor.LinkTarget).OfType<string>()
+            .Where(target => target.StartsWith("socket:", StringComparison.Ordinal));
 
     private async Task<bool> StreamThroughSlotsAsync()
     {

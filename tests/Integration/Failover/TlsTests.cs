@@ -7,7 +7,10 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>Agents and proxies under mutual TLS: hosts and operators do everything, other certificates of the CA only read, and all others get nothing.</summary>
+/// <summary>
+/// Agents and proxies under mutual TLS: hosts and operators do everything, other certificates of the CA only read, and all others get
+/// nothing.
+/// </summary>
 [Trait("Run", "all")]
 public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
 {
@@ -27,7 +30,8 @@ public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
             ["PGCLUSTER_TLS_KEY_FILE"] = server.KeyFile,
             ["PGCLUSTER_TLS_OPERATORS"] = "client",
         };
-        foreach (var process in lab.Info.Processes.Where(p => p.Name.StartsWith("agent-", StringComparison.Ordinal) || p.Name.StartsWith("proxy-", StringComparison.Ordinal)))
+        foreach (var process in lab.Info.Processes.Where(
+            p => p.Name.StartsWith("agent-", StringComparison.Ordinal) || p.Name.StartsWith("proxy-", StringComparison.Ordinal)))
         {
             await lab.KillAsync(process.Name);
             await lab.StartAgainAsync(process.Name, environment);
@@ -51,17 +55,23 @@ public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
         Assert.All(await lab.Cluster.GetNodesAsync(Token), n => Assert.Equal(NodeState.Unreachable, n.State));
         foreach (var tls in (GrpcTlsOptions[])[ours.WithoutCertificate, others.Client with { CaFile = ours.CaFile }])
         {
-            using var channel = GrpcConnection.Open(new Uri($"https://{lab.Config.Nodes[0].Agent}"), new GrpcConnectionOptions { Tls = tls });
-            var refused = await Assert.ThrowsAsync<RpcException>(async () => await new NodeAgent.NodeAgentClient(channel).GetStatusAsync(new GetStatusRequest(), cancellationToken: Token));
+            using var channel = GrpcConnection.Open(
+                new Uri($"https://{lab.Config.Nodes[0].Agent}"), new GrpcConnectionOptions { Tls = tls });
+            var refused = await Assert.ThrowsAsync<RpcException>(
+                async () => await new NodeAgent.NodeAgentClient(channel).GetStatusAsync(new GetStatusRequest(), cancellationToken: Token));
             Assert.True(refused.IsUnreachable());
         }
 
         // A monitoring host sees how a node is, and commands nothing.
-        using (var channel = GrpcConnection.Open(new Uri($"https://{lab.Config.Nodes[0].Agent}"), new GrpcConnectionOptions { Tls = ours.Scraper }))
+        using (var channel = GrpcConnection.Open(
+            new Uri($"https://{lab.Config.Nodes[0].Agent}"), new GrpcConnectionOptions { Tls = ours.Scraper }))
         {
             var agent = new NodeAgent.NodeAgentClient(channel);
             Assert.NotEmpty((await agent.GetStatusAsync(new GetStatusRequest(), cancellationToken: Token)).StatusJson);
-            foreach (var call in (Func<Task>[])[async () => await agent.GetSessionsAsync(new GetSessionsRequest()), async () => await agent.VoteAsync(new VoteRequest())])
+            foreach (var call in (Func<Task>[])
+            [
+                async () => await agent.GetSessionsAsync(new GetSessionsRequest()), async () => await agent.VoteAsync(new VoteRequest())
+            ])
             {
                 Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<RpcException>(call)).StatusCode);
             }
@@ -70,7 +80,9 @@ public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
         // As Prometheus asks: by HTTP/1.1.
         using var trusted = new SocketsHttpHandler { SslOptions = GrpcCertificates.ForClient(ours.Scraper) };
         using var scraper = new HttpClient(trusted);
-        Assert.Contains("pgcluster_", await scraper.GetStringAsync(new Uri($"https://{lab.Config.Nodes[0].Http}/metrics"), Token), StringComparison.Ordinal);
+        Assert.Contains(
+            "pgcluster_", await scraper.GetStringAsync(new Uri($"https://{lab.Config.Nodes[0].Http}/metrics"), Token),
+            StringComparison.Ordinal);
 
         // Without the handshake there is not even an answer to refuse with.
         using var http = new HttpClient();

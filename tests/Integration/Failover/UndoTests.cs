@@ -48,7 +48,8 @@ public sealed class UndoTests(ClusterLab lab)
         await lab.WaitUntilSoundAsync();
         var report = await RunAsync(
             new FaultyPeers(lab.Peers, step, carriedOut, forGood),
-            ("failover.pause_expiry", "4s"), ("failover.pause_timeout", "1s"), ("failover.migrate_timeout", "2s"), ("failover.resume_timeout", "2s"), ("failover.follow_timeout", "2s"));
+            ("failover.pause_expiry", "4s"), ("failover.pause_timeout", "1s"), ("failover.migrate_timeout", "2s"),
+            ("failover.resume_timeout", "2s"), ("failover.follow_timeout", "2s"));
 
         Assert.True(report.Outcome == OperationOutcome.NeedsOperator, string.Join(" | ", report.Steps));
         Assert.Contains("made to fail", report.Error, StringComparison.Ordinal);

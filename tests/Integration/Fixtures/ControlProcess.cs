@@ -23,7 +23,8 @@ public sealed class ControlProcess : IAsyncDisposable
 
         start.ArgumentList.Add("--dial-timeout=30s");
         start.ArgumentList.Add("--command-timeout=30s");
-        start.ArgumentList.Add("--endpoints=" + string.Join(',', members.Select(member => $"{member.ClientUrl.Scheme}://{member.ClientUrl.Authority}")));
+        start.ArgumentList.Add(
+            "--endpoints=" + string.Join(',', members.Select(member => $"{member.ClientUrl.Scheme}://{member.ClientUrl.Authority}")));
         foreach (var argument in (server.Options.Certificates?.ControlArguments ?? []).Concat(arguments))
         {
             start.ArgumentList.Add(argument);
@@ -54,7 +55,9 @@ public sealed class ControlProcess : IAsyncDisposable
         using (_process)
         {
             await _process.WaitForExitAsync(TestContext.Current.CancellationToken);
-            return _process.ExitCode == 0 ? Output : throw new InvalidOperationException($"etcdctl ended with {_process.ExitCode}: {Output}");
+            return _process.ExitCode == 0
+                ? Output
+                : throw new InvalidOperationException($"etcdctl ended with {_process.ExitCode}: {Output}");
         }
     }
 

@@ -9,7 +9,8 @@ namespace PgCluster.Tests.Integration.Fixtures;
 public sealed class EtcdMember : IAsyncDisposable
 {
     // A shell between us and etcd: when our end of its input is gone, also by kill -9, it ends etcd.
-    private const string Guard = "out=$1; shift; \"$@\" </dev/null >>\"$out\" 2>&1 & p=$!; echo $p; while read -r _; do :; done; kill -KILL $p; wait $p 2>/dev/null";
+    private const string Guard =
+        "out=$1; shift; \"$@\" </dev/null >>\"$out\" 2>&1 & p=$!; echo $p; while read -r _; do :; done; kill -KILL $p; wait $p 2>/dev/null";
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
 
     private readonly string _directory;
@@ -48,7 +49,8 @@ public sealed class EtcdMember : IAsyncDisposable
             return;
         }
 
-        var start = new ProcessStartInfo("/bin/sh") { RedirectStandardInput = true, RedirectStandardOutput = true, UseShellExecute = false };
+        var start =
+            new ProcessStartInfo("/bin/sh") { RedirectStandardInput = true, RedirectStandardOutput = true, UseShellExecute = false };
         string[] command =
         [
             "-c", Guard, "sh", Path.Combine(_directory, $"{Name}.out"), "etcd", "--name", Name,
@@ -94,7 +96,8 @@ public sealed class EtcdMember : IAsyncDisposable
         }
         catch (TimeoutException e)
         {
-            var logs = new[] { "out", "log" }.Select(end => Path.Combine(_directory, $"{Name}.{end}")).Where(File.Exists).Select(File.ReadAllText);
+            var logs = new[] { "out", "log" }.Select(end => Path.Combine(_directory, $"{Name}.{end}")).Where(File.Exists)
+                .Select(File.ReadAllText);
             throw new TimeoutException($"{e.Message}\n{string.Join('\n', logs)}", e);
         }
     }

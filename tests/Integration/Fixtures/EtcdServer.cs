@@ -106,7 +106,8 @@ public sealed class EtcdServer : IAsyncDisposable
         Namespace = ns ?? $"/test-{Guid.NewGuid():N}",
         Tls = Options.Certificates?.Client,
 
-        // Of three members the product's own timing is part of what is tested. A single one may be slow on a busy machine, and nothing is learnt from it.
+        // Of three members the product's own timing is part of what is tested. A single one may be slow on a busy machine, and nothing is
+        // learnt from it.
         Timeout = TimeSpan.FromSeconds(Members.Count > 1 ? 3 : 15),
     };
 
@@ -121,7 +122,8 @@ public sealed class EtcdServer : IAsyncDisposable
     public ControlProcess StartControl(params string[] arguments) => new(this, Members, user: null, arguments);
 
     /// <summary>Runs etcdctl as a user, given as name:password.</summary>
-    public Task<string> ControlAsUserAsync(string user, params string[] arguments) => new ControlProcess(this, Members, user, arguments).FinishAsync();
+    public Task<string> ControlAsUserAsync(string user, params string[] arguments) =>
+        new ControlProcess(this, Members, user, arguments).FinishAsync();
 
     /// <summary>The member that leads, by its own word.</summary>
     public async Task<EtcdMember> FindLeaderAsync()

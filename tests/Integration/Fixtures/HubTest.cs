@@ -2,7 +2,9 @@ using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
-/// <summary>Hosts made of namespaces can be reached only from their own network, so an explicit test is run there in a second process.</summary>
+/// <summary>
+/// Hosts made of namespaces can be reached only from their own network, so an explicit test is run there in a second process.
+/// </summary>
 internal static class HubTest
 {
     private const string HostsVariable = "PGCLUSTER_TEST_HOSTS";
@@ -29,7 +31,8 @@ internal static class HubTest
                 Path.ChangeExtension(tests.Assembly.Location, null),
                 ["-noColor", "-showLiveOutput", "-explicit", "only", "-method", $"{tests.FullName}.{method}"]));
             var environment = new Dictionary<string, string?>(network.Environment) { [HostsVariable] = network.Root };
-            var result = await ProgramRunner.RunAsync(inside with { Environment = environment }, TimeSpan.FromMinutes(8), TimeProvider.System, token);
+            var result = await ProgramRunner.RunAsync(
+                inside with { Environment = environment }, TimeSpan.FromMinutes(8), TimeProvider.System, token);
 
             Assert.True(result.ExitCode == 0, result.Output + result.Error);
             Assert.Contains("Total: 1, Errors: 0, Failed: 0, Skipped: 0", result.Output, StringComparison.Ordinal);

@@ -17,7 +17,8 @@ internal sealed class PgBouncerServer : IAsyncDisposable
 
     private static readonly Lazy<string> _version = new(() =>
     {
-        using var process = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo(PlaygroundPrograms.Find().PgBouncer, "--version") { RedirectStandardOutput = true })!;
+        using var process = System.Diagnostics.Process.Start(
+            new System.Diagnostics.ProcessStartInfo(PlaygroundPrograms.Find().PgBouncer, "--version") { RedirectStandardOutput = true })!;
         return process.StandardOutput.ReadToEnd().Split([' ', '\n'])[1];
     });
 
@@ -28,10 +29,12 @@ internal sealed class PgBouncerServer : IAsyncDisposable
     private PgBouncerServer(ServerProcess server) => _server = server;
 
     /// <summary>Skips the test that asks where PgBouncer is older than 1.<paramref name="minor"/>.</summary>
-    public static void Needs(int minor, string what) => Assert.SkipUnless(PoolerSetup.IsAtLeast(_version.Value, 1, minor), $"PgBouncer {_version.Value} {what}");
+    public static void Needs(int minor, string what) =>
+        Assert.SkipUnless(PoolerSetup.IsAtLeast(_version.Value, 1, minor), $"PgBouncer {_version.Value} {what}");
 
     /// <summary>Skips the test that asks where PgBouncer does not hand over its connections any more.</summary>
-    public static void NeedsTakeover() => Assert.SkipWhen(PoolerSetup.IsAtLeast(_version.Value, 1, 26), $"PgBouncer {_version.Value} has no -R");
+    public static void NeedsTakeover() =>
+        Assert.SkipWhen(PoolerSetup.IsAtLeast(_version.Value, 1, 26), $"PgBouncer {_version.Value} has no -R");
 
     public static string Version => _version.Value;
 
@@ -138,7 +141,8 @@ internal sealed class PgBouncerServer : IAsyncDisposable
     }
 
     /// <summary>Ends it at once: from 1.23 on SIGTERM waits for its clients.</summary>
-    public Task StopAsync() => _server.StopAsync(PoolerSetup.IsAtLeast(_version.Value, 1, 23) ? (int)UnixSignal.Quit : NativeMethods.SigTerm);
+    public Task StopAsync() =>
+        _server.StopAsync(PoolerSetup.IsAtLeast(_version.Value, 1, 23) ? (int)UnixSignal.Quit : NativeMethods.SigTerm);
 
     public PgBouncerConsole Console(bool socket = true) => new(socket ? Socket : Tcp, Admin, () => Password, TimeProvider.System);
 

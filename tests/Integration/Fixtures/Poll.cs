@@ -8,7 +8,9 @@ public static class Poll
     /// <summary>A budget that only a failure uses up: busy machines are slow.</summary>
     public static readonly TimeSpan Budget = TimeSpan.FromSeconds(60);
 
-    /// <summary>Returns when the condition holds; fails with what was waited for. While etcd does not answer, or elects, it does not hold.</summary>
+    /// <summary>
+    /// Returns when the condition holds; fails with what was waited for. While etcd does not answer, or elects, it does not hold.
+    /// </summary>
     public static async Task UntilAsync(string what, Func<Task<bool>> condition, TimeSpan? budget = null)
     {
         var clock = Stopwatch.StartNew();
@@ -37,7 +39,8 @@ public static class Poll
     }
 
     /// <summary>
-    /// When to look again after such a time: a look at a whole cluster costs every agent something, and what has taken seconds already is not missed by a tenth of one.
+    /// When to look again after such a time: a look at a whole cluster costs every agent something, and what has taken seconds already is
+    /// not missed by a tenth of one.
     /// </summary>
     internal static TimeSpan NextLook(TimeSpan waited) => TimeSpan.FromMilliseconds(Math.Clamp(waited.TotalMilliseconds / 20, 5, 100));
 

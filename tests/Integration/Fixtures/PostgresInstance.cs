@@ -4,7 +4,8 @@ using Npgsql;
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>
-/// One PostgreSQL for all tests of a collection, reachable under two addresses of loopback, so that a pooler can be pointed from one to the other.
+/// One PostgreSQL for all tests of a collection, reachable under two addresses of loopback, so that a pooler can be pointed from one to the
+/// other.
 /// </summary>
 public sealed class PostgresInstance : IAsyncLifetime
 {
@@ -50,7 +51,8 @@ public sealed class PostgresInstance : IAsyncLifetime
         var data = Path.Combine(_server.DirectoryPath, "data");
         await (_binaries is null
             ? DataTemplate.CopyAsync(data)
-            : ServerProcess.RunAsServerUserAsync(Path.Combine(Binaries, "initdb"), "-D", data, "-A", "trust", "-U", "postgres", "--no-sync"));
+            : ServerProcess.RunAsServerUserAsync(
+                Path.Combine(Binaries, "initdb"), "-D", data, "-A", "trust", "-U", "postgres", "--no-sync"));
         Port = ServerProcess.FreePort();
         await StartAsync();
     }

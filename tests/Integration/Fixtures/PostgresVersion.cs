@@ -5,7 +5,9 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
-/// <summary>Programs of a PostgreSQL server of another major version than the machine's own: conda-forge's, installed by micromamba.</summary>
+/// <summary>
+/// Programs of a PostgreSQL server of another major version than the machine's own: conda-forge's, installed by micromamba.
+/// </summary>
 internal static class PostgresVersion
 {
     private static readonly TimeSpan _budget = TimeSpan.FromMinutes(10);
@@ -15,7 +17,8 @@ internal static class PostgresVersion
     /// <summary>The folder of initdb and postgres, kept until the tests end; skips the test that asks where it cannot be had.</summary>
     internal static async Task<string> GetAsync(int major, params string[] extensions)
     {
-        var (binaries, why) = await _installed.GetOrAdd($"{major} {string.Join(' ', extensions)}", _ => new(() => InstallAsync(major, extensions))).Value;
+        var (binaries, why) =
+            await _installed.GetOrAdd($"{major} {string.Join(' ', extensions)}", _ => new(() => InstallAsync(major, extensions))).Value;
         if (binaries is null)
         {
             Assert.Skip($"There is no PostgreSQL {major.ToString(CultureInfo.InvariantCulture)}: {why}");
@@ -29,10 +32,15 @@ internal static class PostgresVersion
         // Not beside the tests, which may lie where the user that the servers run as cannot read.
         var home = await ServerProcess.CreateAsync($"postgres-{major}");
         var folder = Path.Combine(home.DirectoryPath, "package");
-        string[] arguments = ["create", "--yes", "--quiet", "--always-copy", "--prefix", folder, "--override-channels", "--channel", "conda-forge", $"postgresql={major}", .. extensions];
+        string[] arguments =
+        [
+            "create", "--yes", "--quiet", "--always-copy", "--prefix", folder, "--override-channels", "--channel", "conda-forge",
+            $"postgresql={major}", .. extensions
+        ];
         try
         {
-            await ProgramRunner.RunCheckedAsync(new ProgramCommand("micromamba", arguments), Reason.PlaygroundFailed, _budget, TimeProvider.System, CancellationToken.None);
+            await ProgramRunner.RunCheckedAsync(
+                new ProgramCommand("micromamba", arguments), Reason.PlaygroundFailed, _budget, TimeProvider.System, CancellationToken.None);
         }
         catch (Exception e) when (e is PgClusterException or Win32Exception)
         {

@@ -4,14 +4,18 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
-/// <summary>Takes the folders away when the last test has ended: xunit gives a process that ends ten seconds, and what it does at its end takes longer on a busy machine.</summary>
+/// <summary>
+/// Takes the folders away when the last test has ended: xunit gives a process that ends ten seconds, and what it does at its end takes
+/// longer on a busy machine.
+/// </summary>
 public sealed class ServerFoldersCleaner : IDisposable
 {
     public void Dispose() => ServerFolders.Delete();
 }
 
 /// <summary>
-/// Where the servers of the tests have their files: in memory where there is enough of it, so that no commit waits for the disk that all tests share. Whatever is left there goes with the test process.
+/// Where the servers of the tests have their files: in memory where there is enough of it, so that no commit waits for the disk that all
+/// tests share. Whatever is left there goes with the test process.
 /// </summary>
 internal static class ServerFolders
 {
@@ -54,7 +58,8 @@ internal static class ServerFolders
 
     private static bool HasRoom() => Directory.Exists(Memory)
         && Math.Min(new DriveInfo(Memory).AvailableFreeSpace, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes) >= Room
-        && !File.ReadLines("/proc/self/mounts").Select(line => line.Split(' ')).Any(mount => mount[1] == Memory && mount[3].Split(',').Contains("noexec"));
+        && !File.ReadLines("/proc/self/mounts").Select(line => line.Split(' '))
+            .Any(mount => mount[1] == Memory && mount[3].Split(',').Contains("noexec"));
 
     /// <summary>Deletes whatever is left there.</summary>
     internal static void Delete()

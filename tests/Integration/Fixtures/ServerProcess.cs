@@ -4,7 +4,9 @@ using System.Net.Sockets;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
-/// <summary>A server that a test has started, with a directory of its own; both are gone when it is disposed, or with the test process.</summary>
+/// <summary>
+/// A server that a test has started, with a directory of its own; both are gone when it is disposed, or with the test process.
+/// </summary>
 internal sealed class ServerProcess : IAsyncDisposable
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);

@@ -2,7 +2,9 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
-/// <summary>A WAL archive in a directory, with the commands of the PostgreSQL manual. A test can make archive_command fail or hang.</summary>
+/// <summary>
+/// A WAL archive in a directory, with the commands of the PostgreSQL manual. A test can make archive_command fail or hang.
+/// </summary>
 internal sealed class TestArchive
 {
     /// <summary>Completes a segment and returns its name.</summary>
@@ -17,7 +19,8 @@ internal sealed class TestArchive
     internal string Directory { get; }
 
     internal string Command =>
-        $"while [ -e {Directory}.hangs ]; do sleep 0.1; done; test ! -e {Directory}.fails && test ! -f {Directory}/%f && cp %p {Directory}/%f";
+        $"while [ -e {Directory}.hangs ]; do sleep 0.1; done; test ! -e {Directory}.fails && test ! -f {Directory}/%f && cp %p "
+            + $"{Directory}/%f";
 
     internal string RestoreCommand => $"cp {Directory}/%f %p";
 

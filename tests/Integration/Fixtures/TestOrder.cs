@@ -18,17 +18,20 @@ using Xunit.v3;
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>
-/// One order for every machine and checkout: xunit's own depends on the path that the assembly was built at, so that a test which needs another one before it, or must not have it there, is red on some
-/// machines only. It has nothing to do with the names' alphabet; PGCLUSTER_TEST_ORDER, any text, gives another one, so that such tests can be found.
+/// One order for every machine and checkout: xunit's own depends on the path that the assembly was built at, so that a test which needs
+/// another one before it, or must not have it there, is red on some machines only. It has nothing to do with the names' alphabet;
+/// PGCLUSTER_TEST_ORDER, any text, gives another one, so that such tests can be found.
 /// </summary>
 public sealed class TestOrder : ITestCaseOrderer, ITestMethodOrderer, ITestClassOrderer, ITestCollectionOrderer
 {
     // What takes longest begins first, so that the short ones fill the gaps and no slot is idle at the end.
     private static readonly string[] First =
     [
-        nameof(PlainCluster), nameof(ManyNodesGroup), nameof(FastLeaderCluster), nameof(UpgradeCluster), nameof(MembersCluster), nameof(AvailabilityCluster),
+        nameof(PlainCluster), nameof(ManyNodesGroup), nameof(FastLeaderCluster), nameof(UpgradeCluster), nameof(MembersCluster),
+        nameof(AvailabilityCluster),
         nameof(PublishingGroup), nameof(RoleLoopTests), nameof(HandoverTests), nameof(RejoinTests), nameof(SwitchoverKilledTests),
-        nameof(PinnedOperationsTests), nameof(GuardedClusterTests), nameof(AgentRoleTests), nameof(FailsafeTests), nameof(ProtectedRolesTests),
+        nameof(PinnedOperationsTests), nameof(GuardedClusterTests), nameof(AgentRoleTests), nameof(FailsafeTests),
+        nameof(ProtectedRolesTests),
     ];
 
     private static readonly string Seed = Environment.GetEnvironmentVariable("PGCLUSTER_TEST_ORDER") ?? "";
@@ -39,18 +42,26 @@ public sealed class TestOrder : ITestCaseOrderer, ITestMethodOrderer, ITestClass
 
     /// <inheritdoc/>
     public IReadOnlyCollection<TTestMethod?> OrderTestMethods<TTestMethod>(IReadOnlyCollection<TTestMethod?> testMethods)
-        where TTestMethod : notnull, ITestMethod => [.. testMethods.OrderBy(method => Place(method?.MethodName ?? ""), StringComparer.Ordinal)];
+        where TTestMethod : notnull, ITestMethod =>
+        [.. testMethods.OrderBy(method => Place(method?.MethodName ?? ""), StringComparer.Ordinal)];
 
     /// <inheritdoc/>
     public IReadOnlyCollection<TTestClass?> OrderTestClasses<TTestClass>(IReadOnlyCollection<TTestClass?> testClasses)
-        where TTestClass : notnull, ITestClass => [.. testClasses.OrderBy(type => Place(type?.TestClassName ?? ""), StringComparer.Ordinal)];
+        where TTestClass : notnull, ITestClass =>
+        [.. testClasses.OrderBy(type => Place(type?.TestClassName ?? ""), StringComparer.Ordinal)];
 
     /// <inheritdoc/>
     public IReadOnlyCollection<TTestCollection> OrderTestCollections<TTestCollection>(IReadOnlyCollection<TTestCollection> testCollections)
         where TTestCollection : ITestCollection =>
-        [.. testCollections.OrderBy(collection => Rank(collection.TestCollectionDisplayName)).ThenBy(collection => Place(collection.TestCollectionDisplayName), StringComparer.Ordinal)];
+        [
+            .. testCollections.OrderBy(collection => Rank(collection.TestCollectionDisplayName))
+                .ThenBy(collection => Place(collection.TestCollectionDisplayName), StringComparer.Ordinal)
+        ];
 
-    private static int Rank(string collection) => Array.FindIndex(First, name => collection.Contains($".{name}", StringComparison.Ordinal)) is var rank and >= 0 ? rank : First.Length;
+    private static int Rank(string collection) =>
+        Array.FindIndex(First, name => collection.Contains($".{name}", StringComparison.Ordinal)) is var rank and >= 0
+            ? rank
+            : First.Length;
 
     private static string Place(string name) => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(Seed + name)));
 }

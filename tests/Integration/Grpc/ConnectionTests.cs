@@ -23,7 +23,8 @@ public sealed class ConnectionTests
     [InlineData(Reason.PauseTimeout, StatusCode.DeadlineExceeded)]
     public async Task A_reason_comes_back_as_the_same_reason(Reason reason, StatusCode status)
     {
-        await using var server = await TestServer.StartAsync(migrate: _ => throw new PgClusterException(reason, "gehalten von pg01 – für 5 s"));
+        await using var server = await TestServer.StartAsync(
+            migrate: _ => throw new PgClusterException(reason, "gehalten von pg01 – für 5 s"));
         using var channel = GrpcConnection.Open(server.Address);
 
         var error = await MigrateAsync(channel);
@@ -36,12 +37,14 @@ public sealed class ConnectionTests
     [InlineData(null)]
     public async Task The_remedy_of_an_error_reaches_the_caller(string? remedy)
     {
-        await using var server = await TestServer.StartAsync(migrate: _ => throw new PgClusterException(Reason.LockHeld, "no") { Remedy = remedy });
+        await using var server = await TestServer.StartAsync(
+            migrate: _ => throw new PgClusterException(Reason.LockHeld, "no") { Remedy = remedy });
         using var channel = GrpcConnection.Open(server.Address);
         var peer = channel.Intercept(new PeerFailures("the agent", "here", Reason.AgentUnreachable, (_, _) => Task.CompletedTask));
 
         var error = await Assert.ThrowsAsync<PgClusterException>(
-            async () => await new Protos.Pgcm.Failover.FailoverClient(peer).migrateAsync(new(), cancellationToken: TestContext.Current.CancellationToken));
+            async () => await new Protos.Pgcm.Failover.FailoverClient(peer)
+                .migrateAsync(new(), cancellationToken: TestContext.Current.CancellationToken));
 
         Assert.Equal((Reason.LockHeld, remedy), (error.Reason, error.Remedy));
     }
@@ -87,7 +90,8 @@ public sealed class ConnectionTests
         var time = new FakeTimeProvider();
         var limit = TimeSpan.FromHours(1);
 
-        var call = GrpcConnection.WithinAsync(limit, time, options => new PgcmClient(channel).health_checkAsync(new Empty(), options), null, Token);
+        var call = GrpcConnection.WithinAsync(
+            limit, time, options => new PgcmClient(channel).health_checkAsync(new Empty(), options), null, Token);
         Assert.False(call.IsCompleted);
         time.Advance(limit);
 
@@ -103,7 +107,8 @@ public sealed class ConnectionTests
         using var caller = new CancellationTokenSource(TimeSpan.FromMilliseconds(50));
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => GrpcConnection.WithinAsync(
-            TimeSpan.FromHours(1), TimeProvider.System, options => new PgcmClient(channel).health_checkAsync(new Empty(), options), null, caller.Token));
+            TimeSpan.FromHours(1), TimeProvider.System, options => new PgcmClient(channel).health_checkAsync(new Empty(), options), null,
+            caller.Token));
     }
 
     [Fact]

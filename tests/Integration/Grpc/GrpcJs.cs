@@ -13,7 +13,8 @@ public sealed class GrpcJs : IAsyncLifetime
     private string? _missing;
     private GrpcJsProcess? _client;
 
-    public async ValueTask InitializeAsync() => _missing = await NpmFolder.InstallAsync(Folder, "there is no @grpc/grpc-js to prove the wire against");
+    public async ValueTask InitializeAsync() =>
+        _missing = await NpmFolder.InstallAsync(Folder, "there is no @grpc/grpc-js to prove the wire against");
 
     public ValueTask DisposeAsync() => _client?.DisposeAsync() ?? ValueTask.CompletedTask;
 

@@ -30,7 +30,8 @@ public sealed class GrpcJsTests(GrpcJs js) : IClassFixture<GrpcJs>, IDisposable
     {
         js.Require();
         await using var server = await GrpcJs.StartServerAsync(_ours.Server);
-        using var channel = GrpcConnection.Open(new Uri($"https://127.0.0.1:{server.Port}"), new GrpcConnectionOptions { Tls = Client(shows) });
+        using var channel = GrpcConnection.Open(
+            new Uri($"https://127.0.0.1:{server.Port}"), new GrpcConnectionOptions { Tls = Client(shows) });
 
         var call = new PgcmClient(channel).health_checkAsync(new Empty(), cancellationToken: Token).ResponseAsync;
 
@@ -60,11 +61,14 @@ public sealed class GrpcJsTests(GrpcJs js) : IClassFixture<GrpcJs>, IDisposable
     public async Task A_reason_goes_as_status_message_and_trailer()
     {
         js.Require();
-        await using var server = await TestServer.StartAsync(migrate: _ => throw new PgClusterException(Reason.LockHeld, "gehalten von pg01 – 100% sicher\nñ 日本 😀"));
+        await using var server = await TestServer.StartAsync(
+            migrate: _ => throw new PgClusterException(Reason.LockHeld, "gehalten von pg01 – 100% sicher\nñ 日本 😀"));
 
         var seen = await js.CallAsync(server.Address, "migrate");
 
-        Assert.Equal(((int)StatusCode.Aborted, "gehalten von pg01 – 100% sicher\nñ 日本 😀", "LockHeld"), ((int)seen["code"]!, (string?)seen["details"], (string?)seen["reason"]));
+        Assert.Equal(
+            ((int)StatusCode.Aborted, "gehalten von pg01 – 100% sicher\nñ 日本 😀", "LockHeld"),
+            ((int)seen["code"]!, (string?)seen["details"], (string?)seen["reason"]));
     }
 
     [Fact]
@@ -74,7 +78,8 @@ public sealed class GrpcJsTests(GrpcJs js) : IClassFixture<GrpcJs>, IDisposable
         js.Require();
         await using var server = await GrpcJs.StartServerAsync(null);
         using var channel = GrpcConnection.Open(
-            new Uri($"http://127.0.0.1:{server.Port}"), new GrpcConnectionOptions { KeepAliveTime = TimeSpan.FromSeconds(1), KeepAliveTimeout = TimeSpan.FromSeconds(1) });
+            new Uri($"http://127.0.0.1:{server.Port}"),
+            new GrpcConnectionOptions { KeepAliveTime = TimeSpan.FromSeconds(1), KeepAliveTimeout = TimeSpan.FromSeconds(1) });
         var client = new PgcmClient(channel);
         await client.health_checkAsync(new Empty(), cancellationToken: Token);
         using (var kill = Process.Start("kill", ["-STOP", $"{server.Id}"]))
@@ -82,7 +87,10 @@ public sealed class GrpcJsTests(GrpcJs js) : IClassFixture<GrpcJs>, IDisposable
             await kill.WaitForExitAsync(Token);
         }
 
-        Assert.True((await Assert.ThrowsAsync<RpcException>(() => client.health_checkAsync(new Empty(), cancellationToken: Token).ResponseAsync.WaitAsync(Poll.Budget, Token))).IsUnreachable());
+        Assert.True(
+            (await Assert.ThrowsAsync<RpcException>(
+                () => client.health_checkAsync(new Empty(), cancellationToken: Token).ResponseAsync.WaitAsync(Poll.Budget, Token)))
+                .IsUnreachable());
     }
 
     private GrpcTlsOptions Client(string shows) => shows switch

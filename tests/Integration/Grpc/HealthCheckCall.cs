@@ -6,7 +6,8 @@ using System.Text;
 namespace PgCluster.Tests.Integration.Grpc;
 
 /// <summary>
-/// Calls of gRPC's health service in their bytes, for a load that costs little, and for a client that does as it likes: no HTTP library asks again by itself or goes elsewhere.
+/// Calls of gRPC's health service in their bytes, for a load that costs little, and for a client that does as it likes: no HTTP library
+/// asks again by itself or goes elsewhere.
 /// </summary>
 internal static class HealthCheckCall
 {
@@ -25,12 +26,15 @@ internal static class HealthCheckCall
     // A header table of 0 bytes, so that the answer's headers stand in it as they are.
     private static readonly byte[] Begin = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(Settings, 0, 0, [0, 1, 0, 0, 0, 0])];
 
-    /// <summary>One Check over a connection of its own, which is closed with a reset: a thousand a second that linger would use up the ports.</summary>
+    /// <summary>
+    /// One Check over a connection of its own, which is closed with a reset: a thousand a second that linger would use up the ports.
+    /// </summary>
     /// <exception cref="SocketException">Refused or reset.</exception>
     /// <exception cref="InvalidDataException">Closed without an answer, or answered with something else than SERVING.</exception>
     public static async Task AskAsync(IPEndPoint address)
     {
-        using var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(enable: true, seconds: 0) };
+        using var socket = new Socket(
+            address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(enable: true, seconds: 0) };
         await socket.ConnectAsync(address);
         await SendAsync(socket, [.. Begin, .. Request("Check", 1, address.ToString())]);
         await UntilAsync(socket, IsAnswer);
@@ -44,7 +48,9 @@ internal static class HealthCheckCall
         await UntilAsync(socket, answer => answer.IndexOf(Serving) >= 0);
     }
 
-    /// <summary>A Check over a connection that has a Watch; returns HTTP/2's code when it is refused, and null when it is answered.</summary>
+    /// <summary>
+    /// A Check over a connection that has a Watch; returns HTTP/2's code when it is refused, and null when it is answered.
+    /// </summary>
     public static async Task<uint?> AskAgainAsync(Socket socket, string address)
     {
         await SendAsync(socket, Request("Check", 3, address));

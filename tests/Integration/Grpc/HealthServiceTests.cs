@@ -29,11 +29,13 @@ public sealed class HealthServiceTests
         Assert.Equal(expected, watch.ResponseStream.Current.Status);
         if (expected == Status.Serving)
         {
-            Assert.Equal(expected, (await client.CheckAsync(new HealthCheckRequest { Service = service }, cancellationToken: Token)).Status);
+            Assert.Equal(
+                expected, (await client.CheckAsync(new HealthCheckRequest { Service = service }, cancellationToken: Token)).Status);
         }
         else
         {
-            Assert.Equal(StatusCode.NotFound, (await Assert.ThrowsAsync<RpcException>(async () => await client.CheckAsync(new HealthCheckRequest { Service = service }, cancellationToken: Token))).StatusCode);
+            Assert.Equal(StatusCode.NotFound, (await Assert.ThrowsAsync<RpcException>(
+                async () => await client.CheckAsync(new HealthCheckRequest { Service = service }, cancellationToken: Token))).StatusCode);
         }
     }
 

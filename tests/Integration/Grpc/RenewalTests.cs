@@ -20,7 +20,9 @@ public sealed class RenewalTests
         Copy(renewed.Client, clients.Client);
         await AskAsync();
 
-        Task AskAsync() => new Protos.Pgcm.Failover.FailoverClient(channel).health_checkAsync(new(), cancellationToken: TestContext.Current.CancellationToken).ResponseAsync;
+        Task AskAsync() =>
+            new Protos.Pgcm.Failover.FailoverClient(channel)
+                .health_checkAsync(new(), cancellationToken: TestContext.Current.CancellationToken).ResponseAsync;
 
         static void Copy(GrpcTlsOptions from, GrpcTlsOptions to)
         {

@@ -18,22 +18,31 @@ internal sealed class TestServer : IAsyncDisposable
     private readonly DaemonHandoff _handoff;
     private readonly DaemonServer _server;
 
-    private TestServer(DaemonHandoff handoff, GrpcTlsOptions? tls, Func<ServerCallContext, Task<MigrateResponse>>? migrate, string host, int port)
+    private TestServer(
+        DaemonHandoff handoff, GrpcTlsOptions? tls, Func<ServerCallContext, Task<MigrateResponse>>? migrate, string host, int port)
     {
         _handoff = handoff;
         var address = new HostPort(host, port > 0 ? port : _ports.Take());
         Address = new Uri($"{(tls is null ? "http" : "https")}://{address}");
         _server = DaemonServer.Create(
-            address, null, new ClusterConfig { Name = "demo", Tls = tls is null ? new() : new() { CaFile = tls.CaFile, CertFile = tls.CertFile!, KeyFile = tls.KeyFile! } }, handoff, TimeProvider.System);
+            address, null,
+            new ClusterConfig
+            {
+                Name = "demo",
+                Tls = tls is null ? new() : new() { CaFile = tls.CaFile, CertFile = tls.CertFile!, KeyFile = tls.KeyFile! }
+            },
+            handoff, TimeProvider.System);
         _server.Serve(PgcmService.BindService(new Service(migrate)));
     }
 
     public Uri Address { get; }
 
-    public static async Task<TestServer> StartAsync(GrpcTlsOptions? tls = null, Func<ServerCallContext, Task<MigrateResponse>>? migrate = null, string host = "127.0.0.1", int port = 0)
+    public static async Task<TestServer> StartAsync(
+        GrpcTlsOptions? tls = null, Func<ServerCallContext, Task<MigrateResponse>>? migrate = null, string host = "127.0.0.1", int port = 0)
     {
         var config = new ClusterConfig { Name = "demo", Agent = new AgentConfig { HandoffDirectory = "" } };
-        var handoff = await DaemonHandoff.StartAsync(config, "daemon", rehearses: false, TimeProvider.System, NullLogger.Instance, TestContext.Current.CancellationToken);
+        var handoff = await DaemonHandoff.StartAsync(
+            config, "daemon", rehearses: false, TimeProvider.System, NullLogger.Instance, TestContext.Current.CancellationToken);
         var server = new TestServer(handoff, tls, migrate, host, port);
         await server._server.StartAsync();
         server._server.Open();

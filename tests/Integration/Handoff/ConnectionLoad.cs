@@ -50,7 +50,9 @@ internal sealed class ConnectionLoad(int perSecond, Func<Task<string>> ask) : ID
         _stop.Dispose();
     }
 
-    public override string ToString() => $"{_served.Values.Sum()} connections in {Elapsed.TotalSeconds:0.0} s, {Rate:0} a second; the longest took {Longest.TotalMilliseconds:0} ms";
+    public override string ToString() =>
+        $"{_served.Values.Sum()} connections in {Elapsed.TotalSeconds:0.0} s, {Rate:0} a second; "
+            + $"the longest took {Longest.TotalMilliseconds:0} ms";
 
     private async Task RunAsync()
     {

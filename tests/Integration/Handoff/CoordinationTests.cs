@@ -127,7 +127,9 @@ public sealed class CoordinationTests : IAsyncDisposable
         await part.DisposeAsync();
 
         Assert.True(part.UpgradeComplete.IsCompletedSuccessfully);
-        Assert.Equal(HandoffError.Stopped, (await Assert.ThrowsAsync<HandoffException>(() => part.ReadyAsync(TestContext.Current.CancellationToken))).Error);
+        Assert.Equal(
+            HandoffError.Stopped,
+            (await Assert.ThrowsAsync<HandoffException>(() => part.ReadyAsync(TestContext.Current.CancellationToken))).Error);
     }
 
     [Fact]
@@ -136,7 +138,8 @@ public sealed class CoordinationTests : IAsyncDisposable
     {
         ProcessHandoff? part = null;
         var lettingGo = Task.CompletedTask;
-        part = await _folder.PartAsync(_folder.Options("a") with { Logger = new OnStep("Stopped", () => lettingGo = part!.DisposeAsync().AsTask()) });
+        part = await _folder.PartAsync(
+            _folder.Options("a") with { Logger = new OnStep("Stopped", () => lettingGo = part!.DisposeAsync().AsTask()) });
 
         part.Stop();
         await lettingGo;

@@ -34,7 +34,8 @@ internal sealed class DaemonProcess : IAsyncDisposable
             File.SetUnixFileMode(folder, File.GetUnixFileMode(folder) | UnixFileMode.OtherRead | UnixFileMode.OtherExecute);
         }
 
-        foreach (var file in Directory.EnumerateFiles(AppContext.BaseDirectory, "handoff-daemon.*").Append(Path.Combine(AppContext.BaseDirectory, "PgCluster.Handoff.dll")))
+        foreach (var file in Directory.EnumerateFiles(AppContext.BaseDirectory, "handoff-daemon.*")
+            .Append(Path.Combine(AppContext.BaseDirectory, "PgCluster.Handoff.dll")))
         {
             File.Copy(file, Path.Combine(folder, Path.GetFileName(file)));
         }
@@ -129,16 +130,20 @@ internal sealed class DaemonProcess : IAsyncDisposable
         }
     }
 
-    private static DaemonProcess StartThrough(string program, string[] arguments, string? folder = null) => new(Process.Start(new ProcessStartInfo(program, arguments)
-    {
-        RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true, WorkingDirectory = "/",
-    }) ?? throw new InvalidOperationException($"{program} did not start"), folder);
+    private static DaemonProcess StartThrough(string program, string[] arguments, string? folder = null) =>
+        new(Process.Start(new ProcessStartInfo(program, arguments)
+        {
+            RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true, WorkingDirectory = "/",
+        }) ?? throw new InvalidOperationException($"{program} did not start"), folder);
 
     private string? Find(string beginning, int after)
     {
         lock (_lines)
         {
-            return _lines.Skip(after).FirstOrDefault(line => line == beginning || line.StartsWith(beginning + " ", StringComparison.Ordinal))?[beginning.Length..].Trim();
+            return _lines.Skip(after)
+                .FirstOrDefault(
+                    line => line == beginning || line.StartsWith(beginning + " ", StringComparison.Ordinal))?[beginning.Length..]
+                .Trim();
         }
     }
 

@@ -60,7 +60,10 @@ public sealed class DescriptorTests : IAsyncDisposable
         }
 
         static string[] EndPoints(DaemonProcess daemon) =>
-            [.. daemon.ToString().Split('\n').Where(line => line.StartsWith("listening many-", StringComparison.Ordinal)).Select(line => line.Split(' ')[2])];
+            [
+                .. daemon.ToString().Split('\n').Where(line => line.StartsWith("listening many-", StringComparison.Ordinal))
+                    .Select(line => line.Split(' ')[2])
+            ];
     }
 
     [Fact]
@@ -116,7 +119,9 @@ public sealed class DescriptorTests : IAsyncDisposable
         await using var elsewhere = new HandoffFolder();
         var part = await elsewhere.PartAsync("a");
 
-        Assert.Contains(path, Assert.Throws<HandoffException>(() => part.Descriptors.Listen("api", new UnixDomainSocketEndPoint(path))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            path, Assert.Throws<HandoffException>(() => part.Descriptors.Listen("api", new UnixDomainSocketEndPoint(path))).Message,
+            StringComparison.Ordinal);
         Assert.Throws<HandoffException>(() => part.Descriptors.Listen("data", new UnixDomainSocketEndPoint(file)));
 
         Assert.Equal("other hello", await EchoClient.AskAsync(new UnixDomainSocketEndPoint(path), "hello"));
@@ -180,7 +185,9 @@ public sealed class DescriptorTests : IAsyncDisposable
 
         Assert.Equal(0, await first.ExitAsync());
         Assert.Equal("api", await second.AskAsync("items", "items"));
-        Assert.Equal(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => EchoClient.ConnectAsync(gone))).SocketErrorCode);
+        Assert.Equal(
+            SocketError.ConnectionRefused,
+            (await Assert.ThrowsAsync<SocketException>(() => EchoClient.ConnectAsync(gone))).SocketErrorCode);
     }
 
     [Fact]
@@ -192,7 +199,8 @@ public sealed class DescriptorTests : IAsyncDisposable
         var b = await _folder.PartAsync("b");
 
         using var received = b.Descriptors.FindListener("api")!;
-        using var program = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo("sh", ["-c", "readlink /proc/self/fd/* 2>/dev/null"]) { RedirectStandardOutput = true })!;
+        using var program = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo(
+            "sh", ["-c", "readlink /proc/self/fd/* 2>/dev/null"]) { RedirectStandardOutput = true })!;
         var open = await program.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
         await program.WaitForExitAsync(TestContext.Current.CancellationToken);
 

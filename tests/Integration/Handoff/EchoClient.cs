@@ -4,7 +4,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>A client of the daemon's echo: whole lines, or halves of them, so that a request is under way for as long as a test wants.</summary>
+/// <summary>
+/// A client of the daemon's echo: whole lines, or halves of them, so that a request is under way for as long as a test wants.
+/// </summary>
 internal sealed class EchoClient : IAsyncDisposable
 {
     private readonly NetworkStream _stream;
@@ -18,7 +20,8 @@ internal sealed class EchoClient : IAsyncDisposable
 
     public static async Task<EchoClient> ConnectAsync(EndPoint endPoint)
     {
-        var socket = new Socket(endPoint.AddressFamily, SocketType.Stream, endPoint is IPEndPoint ? ProtocolType.Tcp : ProtocolType.Unspecified);
+        var socket = new Socket(
+            endPoint.AddressFamily, SocketType.Stream, endPoint is IPEndPoint ? ProtocolType.Tcp : ProtocolType.Unspecified);
         try
         {
             await socket.ConnectAsync(endPoint, TestContext.Current.CancellationToken).AsTask().WaitAsync(Poll.Budget);
@@ -44,10 +47,12 @@ internal sealed class EchoClient : IAsyncDisposable
         return await HearAsync();
     }
 
-    public async Task SendAsync(string text) => await _stream.WriteAsync(System.Text.Encoding.UTF8.GetBytes(text), TestContext.Current.CancellationToken);
+    public async Task SendAsync(string text) =>
+        await _stream.WriteAsync(System.Text.Encoding.UTF8.GetBytes(text), TestContext.Current.CancellationToken);
 
     public async Task<string> HearAsync() =>
-        await _reader.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(Poll.Budget) ?? throw new EndOfStreamException("The daemon closed the connection.");
+        await _reader.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(Poll.Budget)
+        ?? throw new EndOfStreamException("The daemon closed the connection.");
 
     public async ValueTask DisposeAsync()
     {

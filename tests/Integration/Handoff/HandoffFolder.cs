@@ -39,7 +39,8 @@ internal sealed class HandoffFolder : IAsyncDisposable
     }
 
     /// <summary>A part of this process's own: started, not ready.</summary>
-    public Task<ProcessHandoff> PartAsync(string id, TimeProvider? time = null) => PartAsync(Options(id) with { TimeProvider = time ?? TimeProvider.System });
+    public Task<ProcessHandoff> PartAsync(string id, TimeProvider? time = null) =>
+        PartAsync(Options(id) with { TimeProvider = time ?? TimeProvider.System });
 
     /// <inheritdoc cref="PartAsync(string, TimeProvider?)"/>
     public async Task<ProcessHandoff> PartAsync(HandoffOptions options)

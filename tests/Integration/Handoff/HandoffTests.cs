@@ -74,7 +74,9 @@ public sealed class HandoffTests : IAsyncDisposable
         await b.UpgradeComplete.WaitAsync(Poll.Budget, TestContext.Current.CancellationToken);
 
         Assert.Equal((HandoffState.Owner, HandoffState.Stopped), (a.State, b.State));
-        Assert.Equal(HandoffError.OwnerLost, (await Assert.ThrowsAsync<HandoffException>(() => b.ReadyAsync(TestContext.Current.CancellationToken))).Error);
+        Assert.Equal(
+            HandoffError.OwnerLost,
+            (await Assert.ThrowsAsync<HandoffException>(() => b.ReadyAsync(TestContext.Current.CancellationToken))).Error);
         var c = await _folder.PartAsync("c");
         using var api = c.Descriptors.FindListener("api");
         await c.ReadyAsync(TestContext.Current.CancellationToken);
@@ -125,7 +127,11 @@ public sealed class HandoffTests : IAsyncDisposable
     {
         var clock = new FakeTimeProvider();
         var a = await _folder.PartAsync(
-            _folder.Options("a") with { TimeProvider = clock, Logger = new OnStep("ReadyReceived", () => clock.Advance(TimeSpan.FromMinutes(1))) });
+            _folder.Options("a") with
+            {
+                TimeProvider = clock,
+                Logger = new OnStep("ReadyReceived", () => clock.Advance(TimeSpan.FromMinutes(1)))
+            });
         await a.ReadyAsync(TestContext.Current.CancellationToken);
         var b = await _folder.PartAsync("b");
 

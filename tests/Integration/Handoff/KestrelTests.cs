@@ -62,7 +62,9 @@ public sealed class KestrelTests : IAsyncDisposable
 
         foreach (var (id, daemon, streams) in drained)
         {
-            Assert.All(await Task.WhenAll(streams.Select(stream => stream.AskAsync("still there"))), answer => Assert.Equal($"{id} still there", answer));
+            Assert.All(
+                await Task.WhenAll(streams.Select(stream => stream.AskAsync("still there"))),
+                answer => Assert.Equal($"{id} still there", answer));
             await Task.WhenAll(streams.Select(stream => stream.EndAsync()));
             Assert.Equal(0, await daemon.ExitAsync());
         }

@@ -23,7 +23,10 @@ public sealed class KilledTests : IAsyncDisposable
         get
         {
             var cases = new TheoryData<string, string, string, string>();
-            foreach (var step in new[] { "Requested", "WelcomeSent", "StateOffered", "DescriptorSent", "DescriptorsSent", "ReadyReceived", "FinalStateOffered" })
+            foreach (var step in new[]
+            {
+                "Requested", "WelcomeSent", "StateOffered", "DescriptorSent", "DescriptorsSent", "ReadyReceived", "FinalStateOffered"
+            })
             {
                 cases.Add(Old, step, Old, "nobody");
                 cases.Add(Old, step, New, step == "FinalStateOffered" ? "nobody" : Old);
@@ -34,7 +37,10 @@ public sealed class KilledTests : IAsyncDisposable
             cases.Add(Old, "SteppedDown", New, "nobody");
             cases.Add(Old, "StepDownSaid", Old, New);
             cases.Add(Old, "StepDownSaid", New, "nobody");
-            foreach (var step in new[] { "LockTaken", "SocketBound", "HelloSent", "Welcomed", "StateAccepted", "DescriptorsReceived", "ReadySent" })
+            foreach (var step in new[]
+            {
+                "LockTaken", "SocketBound", "HelloSent", "Welcomed", "StateAccepted", "DescriptorsReceived", "ReadySent"
+            })
             {
                 cases.Add(New, step, New, Old);
                 cases.Add(New, step, Old, step is "LockTaken" or "SocketBound" ? New : "nobody");
@@ -64,7 +70,8 @@ public sealed class KilledTests : IAsyncDisposable
     [MemberData(nameof(Cases))]
     public async Task Whoever_is_killed_at_whatever_step_leaves_one_owner_or_none(string held, string step, string killed, string owner)
     {
-        string[] arguments = ["--state-version", "1", "--state", "leases", "--echo", "one=127.0.0.1:0", "--echo", $"two={_folder.PathOf("api")}"];
+        string[] arguments =
+            ["--state-version", "1", "--state", "leases", "--echo", "one=127.0.0.1:0", "--echo", $"two={_folder.PathOf("api")}"];
         var old = await _folder.OwnerAsync(Old, [.. arguments, .. HoldOf(Old)]);
         var api = await old.EndPointAsync("two");
         var successor = _folder.Daemon(New, [.. arguments, "--ready", .. HoldOf(New)]);
@@ -190,7 +197,8 @@ public sealed class KilledTests : IAsyncDisposable
     {
         if (id == New)
         {
-            await Fixtures.Poll.UntilAsync("the successor is ready or has failed", () => survivor.HasSaid("ready") || survivor.HasSaid("failed"));
+            await Fixtures.Poll.UntilAsync(
+                "the successor is ready or has failed", () => survivor.HasSaid("ready") || survivor.HasSaid("failed"));
             return survivor.HasSaid("ready") ? New : "nobody";
         }
 

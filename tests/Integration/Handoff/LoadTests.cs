@@ -52,7 +52,8 @@ public sealed partial class LoadTests : IAsyncDisposable
     private static async Task<string> AskAsync(string kind, EndPoint api, byte[] request)
     {
         // Closed with a reset: a thousand a second that linger would use up the ports in which other tests listen.
-        using var socket = new Socket(api.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(enable: true, seconds: 0) };
+        using var socket = new Socket(
+            api.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(enable: true, seconds: 0) };
         await socket.ConnectAsync(api);
         await socket.SendAsync(request, SocketFlags.None);
 
@@ -65,6 +66,8 @@ public sealed partial class LoadTests : IAsyncDisposable
             length += read;
         }
 
-        return AnsweredBy.Match(Encoding.ASCII.GetString(answer, 0, length)) is { Success: true } match ? match.Value : throw new InvalidDataException("closed without an answer");
+        return AnsweredBy.Match(Encoding.ASCII.GetString(answer, 0, length)) is { Success: true } match
+            ? match.Value
+            : throw new InvalidDataException("closed without an answer");
     }
 }

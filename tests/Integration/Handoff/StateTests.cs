@@ -31,7 +31,9 @@ public sealed class StateTests : IAsyncDisposable
         var first = await _folder.OwnerAsync("a", "--state-version", "8", "--state", "leases", "--echo", "api=127.0.0.1:0");
         var second = _folder.Daemon("b", "--state-version", "7");
 
-        Assert.Equal("StateRefused 'b' cannot go on from the state of 'a': it reads version 7 of the state, not 8", await second.SaysAsync("failed"));
+        Assert.Equal(
+            "StateRefused 'b' cannot go on from the state of 'a': it reads version 7 of the state, not 8",
+            await second.SaysAsync("failed"));
         Assert.Equal(3, await second.ExitAsync());
         Assert.EndsWith("it reads version 7 of the state, not 8", await first.SaysAsync("step TransferFailed"), StringComparison.Ordinal);
         Assert.False(first.HasSaid("step DescriptorSent"));

@@ -24,7 +24,12 @@ internal sealed class StreamClient : IAsyncDisposable
     {
         var http = Client();
         var lines = new LineContent();
-        var request = new HttpRequestMessage(HttpMethod.Post, new Uri($"http://{api}/echo")) { Content = lines, Version = HttpVersion.Version20, VersionPolicy = HttpVersionPolicy.RequestVersionExact };
+        var request = new HttpRequestMessage(HttpMethod.Post, new Uri($"http://{api}/echo"))
+        {
+            Content = lines,
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact
+        };
         var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, TestContext.Current.CancellationToken);
         return new StreamClient(http, response, lines, await response.Content.ReadAsStreamAsync(TestContext.Current.CancellationToken));
     }
@@ -43,7 +48,8 @@ internal sealed class StreamClient : IAsyncDisposable
         var stream = await _lines.Stream.WaitAsync(Poll.Budget);
         await stream.WriteAsync(Encoding.UTF8.GetBytes(line + "\n"), TestContext.Current.CancellationToken).AsTask().WaitAsync(Poll.Budget);
         await stream.FlushAsync(TestContext.Current.CancellationToken).WaitAsync(Poll.Budget);
-        return await _reader.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(Poll.Budget) ?? throw new EndOfStreamException("The daemon ended the stream.");
+        return await _reader.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(Poll.Budget)
+            ?? throw new EndOfStreamException("The daemon ended the stream.");
     }
 
     /// <summary>Ends the request and waits until the answer has ended too.</summary>

@@ -76,14 +76,16 @@ public sealed class HealthStoreTests
         await Poll.UntilAsync("the vote is seen", () => watcher.Watch.Now().Voters is ["P1"]);
 
         // The lease and the key with it, as if both had run out.
-        var leases = (await etcd.ControlAsync("lease", "list")).Split('\n', StringSplitOptions.TrimEntries).Where(l => l.Length == 16 && l.All(char.IsAsciiHexDigit));
+        var leases = (await etcd.ControlAsync("lease", "list")).Split('\n', StringSplitOptions.TrimEntries)
+            .Where(l => l.Length == 16 && l.All(char.IsAsciiHexDigit));
         foreach (var lease in leases)
         {
             await etcd.ControlAsync("lease", "revoke", lease);
         }
 
         await Poll.UntilAsync("it votes under a new lease", async () =>
-            (await store.GetAsync("/health/P1", Token)) is { Version: > 3 } && watcher.Watch.Now().Present is ["P1"] && observer.Failures.Count > 0);
+            (await store.GetAsync("/health/P1", Token)) is { Version: > 3 } && watcher.Watch.Now().Present is ["P1"]
+                && observer.Failures.Count > 0);
     }
 
     private static ClusterConfig Config(params string[] nodes) => new()
@@ -93,7 +95,17 @@ public sealed class HealthStoreTests
         Health = Quick,
 
         // Port 1: nobody listens there.
-        Nodes = [.. nodes.Select(n => new NodeConfig { Name = n, Host = "127.0.0.1", Port = 1, Agent = new HostPort("127.0.0.1", 1), Http = new HostPort("127.0.0.1", 1) })],
+        Nodes =
+        [
+            .. nodes.Select(n => new NodeConfig
+            {
+                Name = n,
+                Host = "127.0.0.1",
+                Port = 1,
+                Agent = new HostPort("127.0.0.1", 1),
+                Http = new HostPort("127.0.0.1", 1)
+            })
+        ],
     };
 
     private sealed class Observer : IAsyncDisposable
@@ -164,7 +176,8 @@ public sealed class HealthStoreTests
 
         public bool IsEnabled(LogLevel logLevel) => true;
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        public void Log<TState>(
+            LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
             if (logLevel >= LogLevel.Warning)
             {

@@ -102,7 +102,8 @@ public sealed class HiddenFaultTests(ClusterLab lab)
             await ExecuteAsync(primary, "DROP DATABASE it_idle");
         }
 
-        async Task<long> SessionsAsync() => (long)(await ExecuteAsync(primary, "SELECT sessions FROM pg_stat_database WHERE datname = 'it_idle'"))!;
+        async Task<long> SessionsAsync() =>
+            (long)(await ExecuteAsync(primary, "SELECT sessions FROM pg_stat_database WHERE datname = 'it_idle'"))!;
     }
 
     [Fact]
@@ -147,7 +148,8 @@ public sealed class HiddenFaultTests(ClusterLab lab)
             Assert.Matches(@"\npgcluster_replay_lag_bytes\S+ [1-9]", metrics);
             await Poll.UntilAsync("reads go to the other standby only", async () =>
                 (await lab.Cluster.FindReadNodeAsync(new ReadRequest { MaxLag = TimeSpan.FromSeconds(2) }, Token))
-                    .Considered.Single(c => c.Node == standby).Reasons.Any(r => r.Contains("s behind, the limit is 2 s", StringComparison.Ordinal)));
+                    .Considered.Single(c => c.Node == standby).Reasons
+                    .Any(r => r.Contains("s behind, the limit is 2 s", StringComparison.Ordinal)));
         }
         finally
         {

@@ -78,7 +78,8 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
     internal async Task It_needs_nothing_of_its_parent(UnixSignal signal)
     {
         // Beside it, so that it is the guard's parent, as an agent is.
-        using var parent = Process.Start(new ProcessStartInfo("/bin/sh", ["-c", "\"$@\" 2>/dev/null & wait", "sh", .. GuardLab.Command, _lab.Data]))!;
+        using var parent = Process.Start(
+            new ProcessStartInfo("/bin/sh", ["-c", "\"$@\" 2>/dev/null & wait", "sh", .. GuardLab.Command, _lab.Data]))!;
         try
         {
             await Poll.UntilAsync("the guard is in charge", () => _lab.Guard.IsRunning);

@@ -19,7 +19,8 @@ public sealed class ClusterLogTests(ServerTlsLab lab) : IClassFixture<ServerTlsL
     {
         await lab.TurnOnSslAsync();
         await lab.WaitUntilLedAndSoundAsync();
-        var before = DaemonLogs.Concat(lab.Config.Nodes.Select(node => node.LogFile)).ToDictionary(file => file, file => File.ReadLines(file).Count());
+        var before = DaemonLogs.Concat(lab.Config.Nodes.Select(node => node.LogFile))
+            .ToDictionary(file => file, file => File.ReadLines(file).Count());
 
         // Longer than the slowest periodic work: the rehearsal of a pause, every 20 s.
         await Task.Delay(TimeSpan.FromSeconds(25), Token);

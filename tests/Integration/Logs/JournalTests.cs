@@ -6,7 +6,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Logs;
 
-/// <summary>A real daemon whose standard error is a socket named by JOURNAL_STREAM, on a host where neither etcd nor PgBouncer runs yet.</summary>
+/// <summary>
+/// A real daemon whose standard error is a socket named by JOURNAL_STREAM, on a host where neither etcd nor PgBouncer runs yet.
+/// </summary>
 public sealed class JournalTests : IDisposable
 {
     private const string Script = "exec 2>/dev/tcp/127.0.0.1/$0; export JOURNAL_STREAM=$(stat -Lc %d:%i /proc/self/fd/2); exec \"$@\"";
@@ -38,7 +40,8 @@ public sealed class JournalTests : IDisposable
 
         Assert.Contains(lines, line => line.StartsWith("<4>", StringComparison.Ordinal));
         Assert.All(lines, line => Assert.Equal(
-            line.StartsWith("<4>", StringComparison.Ordinal) ? "Warning" : "Information", JsonElement.Parse(line[3..]).GetProperty("LogLevel").GetString()));
+            line.StartsWith("<4>", StringComparison.Ordinal) ? "Warning" : "Information",
+            JsonElement.Parse(line[3..]).GetProperty("LogLevel").GetString()));
     }
 
     [Fact]
@@ -52,7 +55,8 @@ public sealed class JournalTests : IDisposable
         using var journal = new TcpListener(IPAddress.Loopback, 0);
         journal.Start();
         var port = $"{((IPEndPoint)journal.LocalEndpoint).Port}";
-        using var daemon = ProgramRunner.Start(new("bash", ["-c", Script, port, TestAgent.Path, .. command, "--config-file", WriteConfig(lastLine)])
+        using var daemon = ProgramRunner.Start(new(
+            "bash", ["-c", Script, port, TestAgent.Path, .. command, "--config-file", WriteConfig(lastLine)])
         {
             Environment = new Dictionary<string, string?> { ["PGCLUSTER_LOG_FORMAT"] = format, ["PGCLUSTER_ETCD_TIMEOUT"] = "300ms" },
         });
@@ -61,7 +65,8 @@ public sealed class JournalTests : IDisposable
             using var client = await journal.AcceptTcpClientAsync(Token);
             using var reader = new StreamReader(client.GetStream());
             List<string> lines = [];
-            while (!(Has("Waiting for pooler") && Has("StoreUnavailable")) && await reader.ReadLineAsync(Token).AsTask().WaitAsync(Poll.Budget, Token) is { } line)
+            while (!(Has("Waiting for pooler") && Has("StoreUnavailable"))
+                && await reader.ReadLineAsync(Token).AsTask().WaitAsync(Poll.Budget, Token) is { } line)
             {
                 lines.Add(line);
             }

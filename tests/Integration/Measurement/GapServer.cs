@@ -24,9 +24,11 @@ public sealed class GapServer : IAsyncLifetime
         _account?.Own(_root);
     }
 
-    public string ServerUri => string.Create(CultureInfo.InvariantCulture, $"postgresql://postgres@127.0.0.1:{ServerPort}/postgres?sslmode=disable");
+    public string ServerUri =>
+        string.Create(CultureInfo.InvariantCulture, $"postgresql://postgres@127.0.0.1:{ServerPort}/postgres?sslmode=disable");
 
-    public string PoolerUri => string.Create(CultureInfo.InvariantCulture, $"postgresql://postgres@127.0.0.1:{PoolerPort}/postgres?sslmode=disable");
+    public string PoolerUri =>
+        string.Create(CultureInfo.InvariantCulture, $"postgresql://postgres@127.0.0.1:{PoolerPort}/postgres?sslmode=disable");
 
     private int ServerPort { get; }
 
@@ -51,7 +53,9 @@ public sealed class GapServer : IAsyncLifetime
             admin_users = postgres
             pool_mode = transaction
             """));
-        _pooler = OsProcess.Start(new ProgramCommand(PlaygroundPrograms.Find().PgBouncer, ["-q", ini]) { Account = _account, WorkingDirectory = _root }.ToStartInfo())!;
+        _pooler = OsProcess.Start(
+            new ProgramCommand(PlaygroundPrograms.Find().PgBouncer, ["-q", ini]) { Account = _account, WorkingDirectory = _root }
+                .ToStartInfo())!;
         await Poll.UntilAsync("PgBouncer serves", async () =>
         {
             try
@@ -65,15 +69,18 @@ public sealed class GapServer : IAsyncLifetime
         });
     }
 
-    public Task StartAsync() => RunAsync("pg_ctl", "start", "-w", "-D", Data, "-l", Path.Combine(_root, "postgres.log"), "-o", string.Create(
-        CultureInfo.InvariantCulture,
-        $"-p {ServerPort} -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c shared_buffers=16MB -c dynamic_shared_memory_type=mmap"));
+    public Task StartAsync() =>
+        RunAsync("pg_ctl", "start", "-w", "-D", Data, "-l", Path.Combine(_root, "postgres.log"), "-o", string.Create(
+            CultureInfo.InvariantCulture,
+            $"-p {ServerPort} -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c shared_buffers=16MB -c "
+                + $"dynamic_shared_memory_type=mmap"));
 
     public Task StopAsync(string mode) => RunAsync("pg_ctl", "stop", "-w", "-D", Data, "-m", mode);
 
     /// <summary>A command of PgBouncer's console.</summary>
     public Task<string> AdminAsync(string command) => RunAsync(
-        "psql", "-X", "-q", "-A", "-t", "-h", "127.0.0.1", "-p", PoolerPort.ToString(CultureInfo.InvariantCulture), "-U", "postgres", "-d", "pgbouncer", "-c", command);
+        "psql", "-X", "-q", "-A", "-t", "-h", "127.0.0.1", "-p", PoolerPort.ToString(CultureInfo.InvariantCulture), "-U", "postgres", "-d",
+        "pgbouncer", "-c", command);
 
     /// <summary>How many clients wait for a server connection.</summary>
     public async Task<int> WaitingAsync() => (await AdminAsync("SHOW POOLS")).Split('\n', StringSplitOptions.RemoveEmptyEntries)

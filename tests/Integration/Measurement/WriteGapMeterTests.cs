@@ -17,7 +17,8 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
 
         var report = await meter.StopAsync(Token);
 
-        Assert.Equal((0, 0, 0, 0, 0), (report.ClientErrors, report.Reconnects, report.LostCommits, report.DoubledCommits, report.AmbiguousCommits));
+        Assert.Equal(
+            (0, 0, 0, 0, 0), (report.ClientErrors, report.Reconnects, report.LostCommits, report.DoubledCommits, report.AmbiguousCommits));
         Assert.Empty(report.Errors);
         Assert.Equal(16, report.Writers);
         Assert.True(report.Commits >= 500, $"{report.Commits} commits");
@@ -42,7 +43,8 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
         var report = await meter.StopAsync(Token);
 
         Assert.True(report.WriteGapMs >= held.TotalMilliseconds, $"{report.WriteGapMs} ms, but paused for {held.TotalMilliseconds} ms");
-        Assert.True(report.LongestCommitMs >= held.TotalMilliseconds, $"{report.LongestCommitMs} ms, but paused for {held.TotalMilliseconds} ms");
+        Assert.True(
+            report.LongestCommitMs >= held.TotalMilliseconds, $"{report.LongestCommitMs} ms, but paused for {held.TotalMilliseconds} ms");
         Assert.Equal((0, 0, 0, 0), (report.ClientErrors, report.Reconnects, report.LostCommits, report.DoubledCommits));
     }
 
@@ -132,7 +134,8 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
 
     /// <summary>The table of the one measurement that runs; empty when there is none.</summary>
     private async Task<string> TableAsync() =>
-        (await server.QueryAsync("select string_agg(relname, ',') from pg_class where relkind = 'r' and relname like 'pgcluster\\_write\\_gap\\_%'"))!;
+        (await server.QueryAsync(
+            "select string_agg(relname, ',') from pg_class where relkind = 'r' and relname like 'pgcluster\\_write\\_gap\\_%'"))!;
 
     /// <summary>Waits until that many more rows are committed.</summary>
     private async Task CommitAsync(long more)
@@ -142,5 +145,6 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
         await Poll.UntilAsync($"{more} more rows are committed", async () => await CountAsync(table) >= before + more);
     }
 
-    private async Task<long> CountAsync(string table) => long.Parse((await server.QueryAsync($"select count(*) from {table}"))!, CultureInfo.InvariantCulture);
+    private async Task<long> CountAsync(string table) =>
+        long.Parse((await server.QueryAsync($"select count(*) from {table}"))!, CultureInfo.InvariantCulture);
 }

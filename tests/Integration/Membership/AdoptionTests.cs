@@ -14,9 +14,14 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
     [Fact]
     public async Task A_running_cluster_is_left_alone_and_then_taken_over_without_a_restart()
     {
-        await Poll.UntilAsync("every agent waits", async () => (await lab.Cluster.GetNodesAsync(Token)).All(n => n.Evidence.Contains("ran already before its agent came", StringComparison.Ordinal)), TimeSpan.FromMinutes(3));
+        await Poll.UntilAsync(
+            "every agent waits",
+            async () => (await lab.Cluster.GetNodesAsync(Token))
+                .All(n => n.Evidence.Contains("ran already before its agent came", StringComparison.Ordinal)),
+            TimeSpan.FromMinutes(3));
         Assert.Null(await lab.Store.GetAsync(StoreKeys.Leader, Token));
-        Assert.Equal(Reason.NotInitialized, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Peers.Node("pg02").VoteAsync(Token))).Reason);
+        Assert.Equal(
+            Reason.NotInitialized, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Peers.Node("pg02").VoteAsync(Token))).Reason);
 
         // As an operator may have it who never needed a name.
         var info = await QueryAsync("pg03", "SELECT current_setting('primary_conninfo')");
@@ -48,21 +53,28 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
         Assert.Equal(CheckStatus.Failed, again.Checks.Single(c => c.Name == "NotInitialized").Status);
 
         // Now it is a cluster like any other.
-        await Poll.UntilAsync("the failover may run", async () => (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = "pg03" }, Token)).Plan.Steps.Count > 0);
+        await Poll.UntilAsync(
+            "the failover may run",
+            async () => (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = "pg03" }, Token)).Plan.Steps.Count > 0);
         var request = new FailoverRequest { Target = "pg03" };
         var failover = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(failover.Outcome == OperationOutcome.Succeeded, failover.Error);
         Assert.Equal("pg03", await lab.PrimaryAsync());
     }
 
-    private async Task<string> StreamingAsync() => await QueryAsync("pg01", "SELECT coalesce(string_agg(application_name, ',' ORDER BY application_name), '') FROM pg_stat_replication WHERE state = 'streaming'");
+    private async Task<string> StreamingAsync() =>
+        await QueryAsync(
+            "pg01",
+            "SELECT coalesce(string_agg(application_name, ',' ORDER BY application_name), '') FROM pg_stat_replication WHERE state "
+                + "= 'streaming'");
 
     private async Task<string[]> StartedAsync() =>
         await Task.WhenAll(lab.Config.Nodes.Select(n => QueryAsync(n.Name, "SELECT pg_postmaster_start_time()::text")));
 
     private async Task<string> QueryAsync(string node, string sql)
     {
-        await using var connection = new NpgsqlConnection($"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
+        await using var connection = new NpgsqlConnection(
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         return await command.ExecuteScalarAsync(Token) as string ?? "";

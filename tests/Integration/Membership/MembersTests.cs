@@ -31,7 +31,9 @@ public sealed class MembersTests(MembersLab lab)
 
         Assert.True(added.Outcome == OperationOutcome.Succeeded, added.Error);
         var node = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == "pg04");
-        Assert.Equal((NodeRole.Standby, NodeState.Running, primary, "zone4", 3), (node.Role, node.State, node.Upstream, node.FailureDomain, node.Weight));
+        Assert.Equal(
+            (NodeRole.Standby, NodeState.Running, primary, "zone4", 3),
+            (node.Role, node.State, node.Upstream, node.FailureDomain, node.Weight));
         await Poll.UntilAsync("commits wait for pg04 too", async () => await WaitedForAsync("pg04"));
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));
         Assert.Equal(Reason.PlanStale, (await second.RunAsync(null, Token)).ErrorReason);
@@ -50,7 +52,9 @@ public sealed class MembersTests(MembersLab lab)
         await Poll.UntilAsync("its server has stopped", () => DataDirectoryProcesses.FindPostmaster(request.DataDirectory) is null);
         Assert.DoesNotContain(await lab.Cluster.GetNodesAsync(Token), n => n.Name == "pg04");
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));
-        Assert.Equal(["remove-node", "add-node"], (await lab.Cluster.GetHistoryAsync(Token)).Where(r => r.Kind.EndsWith("-node", StringComparison.Ordinal) && r.Outcome == OperationOutcome.Succeeded).Take(2).Select(r => r.Kind));
+        Assert.Equal(["remove-node", "add-node"], (await lab.Cluster.GetHistoryAsync(Token))
+            .Where(r => r.Kind.EndsWith("-node", StringComparison.Ordinal) && r.Outcome == OperationOutcome.Succeeded).Take(2)
+            .Select(r => r.Kind));
         await lab.WaitUntilSoundAsync();
     }
 
@@ -62,7 +66,8 @@ public sealed class MembersTests(MembersLab lab)
         await lab.StartAgentOfAsync("pg05");
         var request = Request("pg05");
         await ServerProcess.RunAsServerUserAsync(
-            Path.Combine(PlaygroundPrograms.Find().PostgresBin, "initdb"), "-D", request.DataDirectory, "-U", "postgres", "-A", "trust", "--no-sync", "--no-instructions");
+            Path.Combine(PlaygroundPrograms.Find().PostgresBin, "initdb"), "-D", request.DataDirectory, "-U", "postgres", "-A", "trust",
+            "--no-sync", "--no-instructions");
         var control = Path.Combine(request.DataDirectory, "global", "pg_control");
         var before = SHA256.HashData(await File.ReadAllBytesAsync(control, Token));
 
@@ -105,5 +110,6 @@ public sealed class MembersTests(MembersLab lab)
     }
 
     private async Task<bool> WaitedForAsync(string node) =>
-        SynchronousPolicyRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Synchronous, Token))?.Value)!.InForce.Any(p => p.Standbys.Contains(node));
+        SynchronousPolicyRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Synchronous, Token))?.Value)!.InForce
+            .Any(p => p.Standbys.Contains(node));
 }

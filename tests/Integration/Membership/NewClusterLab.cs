@@ -34,7 +34,8 @@ public sealed class NewClusterLab : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        var manager = new PlaygroundManager(null, TimeProvider.System, options => new Launcher(options, _running, _over.Token), () => PlaygroundPrograms.Find());
+        var manager = new PlaygroundManager(
+            null, TimeProvider.System, options => new Launcher(options, _running, _over.Token), () => PlaygroundPrograms.Find());
         _making = manager.CreateAsync(
             new PlaygroundOptions
             {
@@ -79,11 +80,15 @@ public sealed class NewClusterLab : IAsyncLifetime
 
     /// <summary>What lies beside and in the place of a node's data directory.</summary>
     internal string[] FilesOf(string node) =>
-        [.. Directory.GetFileSystemEntries(Path.GetDirectoryName(DataOf(node))!, "data*").Select(f => Path.GetFileName(f)).Where(f => !f.EndsWith(".log", StringComparison.Ordinal) && !f.EndsWith(".guard", StringComparison.Ordinal))];
+        [
+            .. Directory.GetFileSystemEntries(Path.GetDirectoryName(DataOf(node))!, "data*").Select(f => Path.GetFileName(f))
+                .Where(f => !f.EndsWith(".log", StringComparison.Ordinal) && !f.EndsWith(".guard", StringComparison.Ordinal))
+        ];
 
     internal string DataOf(string node) => Config.Nodes.Single(n => n.Name == node).DataDirectory;
 
-    private sealed class Launcher(PlaygroundOptions options, TaskCompletionSource<PlaygroundRun> running, CancellationToken over) : IPlaygroundLauncher
+    private sealed class Launcher(PlaygroundOptions options, TaskCompletionSource<PlaygroundRun> running, CancellationToken over)
+        : IPlaygroundLauncher
     {
         private readonly AgentLauncher _agents = new(options.AgentExecutable);
 
@@ -103,7 +108,8 @@ public sealed class NewClusterLab : IAsyncLifetime
             run.Home.Account?.Own(run.Paths.Data(run.State.Servers[1].Name));
             var secret = Password.Replace("\\", "\\\\", StringComparison.Ordinal).Replace(":", "\\:", StringComparison.Ordinal);
             DurableFile.Write(
-                Path.Combine(run.Paths.Root, "pgpass"), $"# of this lab\n*:*:*:boss:{secret}\n*:*:replication:replicator:{secret}\n", UnixFileMode.UserRead | UnixFileMode.UserWrite, run.Home.Account);
+                Path.Combine(run.Paths.Root, "pgpass"), $"# of this lab\n*:*:*:boss:{secret}\n*:*:replication:replicator:{secret}\n",
+                UnixFileMode.UserRead | UnixFileMode.UserWrite, run.Home.Account);
             await _agents.LaunchAsync(run, cancellationToken);
             running.SetResult(run);
             await Task.Delay(Timeout.InfiniteTimeSpan, over);

@@ -13,14 +13,19 @@ namespace PgCluster.Tests.Integration.Membership;
 [Trait("Run", "all")]
 public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewClusterLab>
 {
-    private static readonly InitializeRequest Request = new() { New = true, Primary = "pg02", Why = "a test", Actor = "me@here", Timeout = TimeSpan.FromMinutes(3) };
+    private static readonly InitializeRequest Request =
+        new() { New = true, Primary = "pg02", Why = "a test", Actor = "me@here", Timeout = TimeSpan.FromMinutes(3) };
 
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
     public async Task A_cluster_of_three_is_made_from_nothing_and_whatever_fails_before_leaves_nothing_behind()
     {
-        await Poll.UntilAsync("every agent waits", async () => (await lab.Cluster.GetNodesAsync(Token)).All(n => n.Evidence.Contains("there is no server yet", StringComparison.Ordinal)), TimeSpan.FromMinutes(3));
+        await Poll.UntilAsync(
+            "every agent waits",
+            async () =>
+                (await lab.Cluster.GetNodesAsync(Token)).All(n => n.Evidence.Contains("there is no server yet", StringComparison.Ordinal)),
+            TimeSpan.FromMinutes(3));
         await RefusesWhatIsInTheWayAsync();
         await LeavesNothingBehindAsync("initdb", carriedOut: true);
         await LeavesNothingBehindAsync("initdb", carriedOut: false);
@@ -40,9 +45,13 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         Assert.Equal("pg01,pg03", await StreamingFromAsync("pg02"));
         Assert.Equal("2", await QueryAsync("pg02", "SELECT count(*)::text FROM pg_replication_slots WHERE active"));
         Assert.Equal("on C.UTF-8 UTF8 replica on", await QueryAsync(
-            "pg02", "SELECT concat_ws(' ', current_setting('data_checksums'), datcollate, pg_encoding_to_char(encoding), current_setting('wal_level'), current_setting('wal_log_hints')) FROM pg_database WHERE datname = 'template1'"));
+            "pg02",
+            "SELECT concat_ws(' ', current_setting('data_checksums'), datcollate, pg_encoding_to_char(encoding), "
+                + "current_setting('wal_level'), current_setting('wal_log_hints')) FROM pg_database WHERE datname = 'template1'"));
         Assert.Equal(["data"], lab.FilesOf("pg02"));
-        Assert.Contains(await lab.Cluster.GetHistoryAsync(Token), r => r is { Kind: "create", Outcome: OperationOutcome.Succeeded, Why: "a test", Actor: "me@here" });
+        Assert.Contains(
+            await lab.Cluster.GetHistoryAsync(Token),
+            r => r is { Kind: "create", Outcome: OperationOutcome.Succeeded, Why: "a test", Actor: "me@here" });
         var system = await QueryAsync("pg02", "SELECT system_identifier::text FROM pg_control_system()");
         Assert.Equal(system, ClusterIdentity.FromJson((await lab.Store.GetAsync(StoreKeys.Cluster, Token))?.Value)?.SystemIdentifier);
         await NobodyGetsInWithoutThePasswordAsync();
@@ -69,12 +78,15 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         Directory.CreateDirectory(alien);
         var plan = (await lab.Cluster.PrepareAsync(Request, Token)).Plan;
         Assert.Empty(plan.Steps);
-        Assert.Contains("is not empty", plan.Checks.Single(c => c is { Name: "EmptyDirectory", Status: CheckStatus.Failed }).Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "is not empty", plan.Checks.Single(c => c is { Name: "EmptyDirectory", Status: CheckStatus.Failed }).Evidence,
+            StringComparison.Ordinal);
 
         // Agents are not taken in by a plan that was made before.
         await using (var held = await HoldAsync())
         {
-            Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Peers.Node("pg02").MakeServerAsync(held.Token, "C.UTF-8", "UTF8", Token))).Reason);
+            Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(
+                () => lab.Peers.Node("pg02").MakeServerAsync(held.Token, "C.UTF-8", "UTF8", Token))).Reason);
             Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(() =>
                 lab.Peers.Node("pg03").MakeServerAsync(held.Token with { LockRevision = 1 }, "C.UTF-8", "UTF8", Token))).Reason);
         }
@@ -82,18 +94,24 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         Assert.True(Directory.Exists(alien));
         Directory.Delete(alien);
         File.SetUnixFileMode(lab.PasswordFile, UnixFileMode.UserRead | UnixFileMode.OtherRead);
-        Assert.Contains("until its mode is 0600", (await lab.Cluster.PrepareAsync(Request, Token)).Plan.Checks.Single(c => c is { Name: "CanBeMade", Status: CheckStatus.Failed }).Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "until its mode is 0600",
+            (await lab.Cluster.PrepareAsync(Request, Token))
+                .Plan.Checks.Single(c => c is { Name: "CanBeMade", Status: CheckStatus.Failed }).Evidence,
+            StringComparison.Ordinal);
         File.SetUnixFileMode(lab.PasswordFile, UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
     private async Task LeavesNothingBehindAsync(string call, bool carriedOut)
     {
-        var operation = new InitializeOperation(new(lab.Store, new FaultyPeers(lab.Peers, call, carriedOut), lab.Config, TimeProvider.System, NativeManager.Instance), Request);
+        var operation = new InitializeOperation(
+            new(lab.Store, new FaultyPeers(lab.Peers, call, carriedOut), lab.Config, TimeProvider.System, NativeManager.Instance), Request);
         await operation.PlanAsync(Token);
         var report = await operation.RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.AgentUnreachable), (report.Outcome, report.ErrorReason));
-        Assert.Equal(carriedOut ? "removed" : "nothing was there", report.Steps.Single(s => s is { Name: "initdb", Phase: StepPhase.Undo }).Detail);
+        Assert.Equal(
+            carriedOut ? "removed" : "nothing was there", report.Steps.Single(s => s is { Name: "initdb", Phase: StepPhase.Undo }).Detail);
         await NothingIsThereAsync();
     }
 
@@ -115,7 +133,8 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         Assert.Equal(["data.pgcluster-new"], lab.FilesOf("pg01"));
 
         Assert.False(await lab.Peers.Node("pg01").DiscardServerAsync(held.Token with { Id = "another" }, Token));
-        Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Peers.Node("pg01").BeginServerAsync(held.Token with { Id = "another" }, Token))).Reason);
+        Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(
+            () => lab.Peers.Node("pg01").BeginServerAsync(held.Token with { Id = "another" }, Token))).Reason);
         Assert.Equal(["data.pgcluster-new"], lab.FilesOf("pg01"));
 
         Assert.True(await lab.Peers.Node("pg01").DiscardServerAsync(held.Token, Token));
@@ -151,12 +170,14 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
     }
 
     private Task<string> StreamingFromAsync(string node) =>
-        QueryAsync(node, "SELECT string_agg(application_name, ',' ORDER BY application_name) FROM pg_stat_replication WHERE state = 'streaming'");
+        QueryAsync(
+            node, "SELECT string_agg(application_name, ',' ORDER BY application_name) FROM pg_stat_replication WHERE state = 'streaming'");
 
     private async Task<HeldLock> HoldAsync()
     {
         var held = await lab.Store.AcquireLockAsync(
-            new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("me@here", "a test"), TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(20), Token);
+            new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("me@here", "a test"), TimeSpan.FromMinutes(1),
+            TimeSpan.FromSeconds(20), Token);
         return new HeldLock(held);
     }
 

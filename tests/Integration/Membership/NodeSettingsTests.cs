@@ -25,9 +25,12 @@ public sealed class NodeSettingsTests(MembersLab lab)
         // Each once, so that it is no chance who is chosen.
         foreach (var (heavy, light) in new[] { (standbys[0], standbys[1]), (standbys[1], standbys[0]) })
         {
-            await SetAsync(new SetNodeRequest { Name = heavy, Weight = 10, FailureDomain = "here", Why = "more memory", Actor = "me@here" });
+            await SetAsync(
+                new SetNodeRequest { Name = heavy, Weight = 10, FailureDomain = "here", Why = "more memory", Actor = "me@here" });
             await SetAsync(new SetNodeRequest { Name = light, Weight = -10, FailureDomain = "here", Actor = "me@here" });
-            await Poll.UntilAsync($"{heavy} is the best candidate", async () => (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.To == heavy);
+            await Poll.UntilAsync(
+                $"{heavy} is the best candidate",
+                async () => (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.To == heavy);
         }
 
         var node = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == standbys[1]);
@@ -65,9 +68,16 @@ public sealed class NodeSettingsTests(MembersLab lab)
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((0L, 0L, 0L), (gap.LostCommits, gap.DoubledCommits, gap.ClientErrors));
 
-        Assert.Contains("no_failover", string.Join(", ", (await lab.Cluster.RehearseElectionAsync(Token)).Candidates.Single(c => c.Node == standbys[0]).Reasons), StringComparison.Ordinal);
-        Assert.Equal(Reason.TargetNotEligible, (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = standbys[0] }, Token)).Plan.Refusal?.Reason);
-        await Poll.UntilAsync($"{standbys[1]} may take over", async () => (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.To == standbys[1]);
+        Assert.Contains(
+            "no_failover",
+            string.Join(", ", (await lab.Cluster.RehearseElectionAsync(Token)).Candidates.Single(c => c.Node == standbys[0]).Reasons),
+            StringComparison.Ordinal);
+        Assert.Equal(
+            Reason.TargetNotEligible,
+            (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = standbys[0] }, Token)).Plan.Refusal?.Reason);
+        await Poll.UntilAsync(
+            $"{standbys[1]} may take over",
+            async () => (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.To == standbys[1]);
 
         // With one more that must not lead no commit could wait for anybody.
         var refused = (await lab.Cluster.PrepareAsync(new SetNodeRequest { Name = standbys[1], NoFailover = true }, Token)).Plan.Refusal;
@@ -91,7 +101,8 @@ public sealed class NodeSettingsTests(MembersLab lab)
         await lab.WaitUntilSoundAsync();
         var node = (await lab.Cluster.GetNodesAsync(Token))[^1];
         var before = (await Members.ReadAsync(lab.Store, Token)).Revision;
-        var request = new SetNodeRequest { Name = node.Name, Weight = node.Weight, FailureDomain = node.FailureDomain, NoFailover = node.NoFailover };
+        var request =
+            new SetNodeRequest { Name = node.Name, Weight = node.Weight, FailureDomain = node.FailureDomain, NoFailover = node.NoFailover };
 
         var operation = await lab.Cluster.PrepareAsync(request, Token);
         var plan = operation.Plan;
@@ -116,7 +127,8 @@ public sealed class NodeSettingsTests(MembersLab lab)
         using (lab.Lose(node))
         {
             waiting = lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(5), Say, Token);
-            await Poll.UntilAsync("it is missed", () => said.Any(s => s.Contains($"{node}: its agent does not answer", StringComparison.Ordinal)));
+            await Poll.UntilAsync(
+                "it is missed", () => said.Any(s => s.Contains($"{node}: its agent does not answer", StringComparison.Ordinal)));
             Assert.False(waiting.IsCompleted);
         }
 
@@ -139,8 +151,11 @@ public sealed class NodeSettingsTests(MembersLab lab)
         var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
 
-        Assert.Equal([node], (await lab.Cluster.WaitForNodesAsync([node], NodeCondition.InRole, TimeSpan.FromMinutes(1), null, Token)).Select(n => n.Name));
-        var waiting = lab.Cluster.WaitForNodesAsync([node], NodeCondition.Ready, TimeSpan.FromMinutes(5), n => said.Enqueue(string.Join("; ", n)), Token);
+        Assert.Equal(
+            [node],
+            (await lab.Cluster.WaitForNodesAsync([node], NodeCondition.InRole, TimeSpan.FromMinutes(1), null, Token)).Select(n => n.Name));
+        var waiting = lab.Cluster.WaitForNodesAsync(
+            [node], NodeCondition.Ready, TimeSpan.FromMinutes(5), n => said.Enqueue(string.Join("; ", n)), Token);
         await Poll.UntilAsync("it is missed", () => said.Contains($"{node}: it is suspended by it@here: a new disk"));
         await lab.Cluster.ResumeNodeAsync(node, "it@here", Token);
 
@@ -150,7 +165,10 @@ public sealed class NodeSettingsTests(MembersLab lab)
         await lab.WaitUntilSoundAsync();
     }
 
-    /// <summary>Who leads, on which timeline, and since which revision without a break: its agent begins a term of its own when it begins anew, and the key is never gone.</summary>
+    /// <summary>
+    /// Who leads, on which timeline, and since which revision without a break: its agent begins a term of its own when it begins anew, and
+    /// the key is never gone.
+    /// </summary>
     private async Task<(string? Node, int? Timeline, long? Since)> SeatAsync()
     {
         var entry = await lab.Store.GetAsync(StoreKeys.Leader, Token);

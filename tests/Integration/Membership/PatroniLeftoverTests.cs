@@ -17,7 +17,8 @@ public sealed class PatroniLeftoverTests(AdoptionLab lab) : IClassFixture<Adopti
         await ImitatePatroniAsync();
 
         var operation = await lab.Cluster.PrepareAsync(new InitializeRequest(), Token);
-        Assert.EndsWith("drops pg01, pg02, pg03", operation.Plan.Checks.Single(c => c.Name == "MemberSlots").Evidence, StringComparison.Ordinal);
+        Assert.EndsWith(
+            "drops pg01, pg02, pg03", operation.Plan.Checks.Single(c => c.Name == "MemberSlots").Evidence, StringComparison.Ordinal);
         Assert.EndsWith(": barman", operation.Plan.Checks.Single(c => c.Name == "UndeclaredSlots").Evidence, StringComparison.Ordinal);
         Assert.Equal(2, operation.Plan.Checks.Count(c => c is { Name: "TargetSynchronous", Status: CheckStatus.Warning }));
         var report = await operation.RunAsync(null, Token);
@@ -45,7 +46,8 @@ public sealed class PatroniLeftoverTests(AdoptionLab lab) : IClassFixture<Adopti
         await lab.SqlAsync("pg01", "SELECT pg_create_physical_replication_slot('barman', true)::text");
         foreach (var node in Nodes)
         {
-            await lab.SqlAsync(node, [.. Nodes.Where(n => n != node).Select(n => $"SELECT pg_create_physical_replication_slot('{n}', true)::text")]);
+            await lab.SqlAsync(
+                node, [.. Nodes.Where(n => n != node).Select(n => $"SELECT pg_create_physical_replication_slot('{n}', true)::text")]);
             var setting = node == "pg01" ? "synchronous_standby_names = 'pg02'" : $"primary_slot_name = '{node}'";
             await File.AppendAllTextAsync(Path.Combine(lab.Info.Path, node, "data", "postgresql.conf"), $"\n{setting}\n", Token);
             await lab.SqlAsync(node, "SELECT pg_reload_conf()");

@@ -37,8 +37,12 @@ public sealed class NotifiedClusterTests
             """, Token);
         await using var cluster = ClusterConnection.Open(lab.Info.ConfigFile);
         var diagnostics = await cluster.GetDiagnosticsAsync(Token);
-        Assert.Contains("no such receiver", (await diagnostics.TestNotificationAsync("pg01", "hook", Token)).Error, StringComparison.Ordinal);
-        var trust = new Dictionary<string, string?> { ["SSL_CERT_FILE"] = Write("trusted.pem", await File.ReadAllTextAsync(certificates.CaFile, Token)) };
+        Assert.Contains(
+            "no such receiver", (await diagnostics.TestNotificationAsync("pg01", "hook", Token)).Error, StringComparison.Ordinal);
+        var trust = new Dictionary<string, string?>
+        {
+            ["SSL_CERT_FILE"] = Write("trusted.pem", await File.ReadAllTextAsync(certificates.CaFile, Token))
+        };
         foreach (var node in diagnostics.Nodes.Reverse())
         {
             await lab.KillAsync("agent-" + node);
@@ -52,7 +56,8 @@ public sealed class NotifiedClusterTests
         await lab.KillAsync("agent-" + lost);
         await lab.EndPostmasterAsync(lost, UnixSignal.Kill);
         await Poll.UntilAsync("the takeover is told", () => Told("OperationEnded", "takeover") > 0);
-        var without = await diagnostics.GetLogAsync(diagnostics.Nodes, [LogSource.Postgres], DateTimeOffset.UnixEpoch, DateTimeOffset.MaxValue, Token);
+        var without = await diagnostics.GetLogAsync(
+            diagnostics.Nodes, [LogSource.Postgres], DateTimeOffset.UnixEpoch, DateTimeOffset.MaxValue, Token);
         Assert.Equal(lost, Assert.Single(without.Failures).Target);
         Assert.Contains(without.Entries, line => line.Message == "received promote request");
 
@@ -67,13 +72,16 @@ public sealed class NotifiedClusterTests
         await using var source = NpgsqlDataSource.Create(lab.ConnectionString("app"));
         await using var command = source.CreateCommand("alter role nobody\npassword password 's3cret'");
         await Assert.ThrowsAsync<PostgresException>(() => command.ExecuteNonQueryAsync(Token));
-        var log = await diagnostics.GetLogAsync(diagnostics.Nodes, [LogSource.Agent, LogSource.Postgres], DateTimeOffset.UnixEpoch, DateTimeOffset.MaxValue, Token);
+        var log = await diagnostics.GetLogAsync(
+            diagnostics.Nodes, [LogSource.Agent, LogSource.Postgres], DateTimeOffset.UnixEpoch, DateTimeOffset.MaxValue, Token);
         Assert.Contains(log.Entries, line => line.Message == "syntax error at or near [...]");
         Assert.DoesNotContain(log.Entries, line => line.Message.Contains("s3cret", StringComparison.Ordinal));
 
-        IEnumerable<JsonNode> Events(string kind) => web.Got.Select(body => JsonNode.Parse(body)!).Where(e => (long)e["revision"]! > before && (string?)e["kind"] == kind);
+        IEnumerable<JsonNode> Events(string kind) =>
+            web.Got.Select(body => JsonNode.Parse(body)!).Where(e => (long)e["revision"]! > before && (string?)e["kind"] == kind);
 
-        int Told(string kind, string start) => Events(kind).Count(e => ((string)e["evidence"]!).StartsWith(start, StringComparison.Ordinal));
+        int Told(string kind, string start) =>
+            Events(kind).Count(e => ((string)e["evidence"]!).StartsWith(start, StringComparison.Ordinal));
 
         string?[] Health(string node) =>
             [.. Events("HealthChanged").Where(e => (string?)e["node"] == node && e["condition"] is null).Select(e => (string?)e["health"])];

@@ -32,9 +32,11 @@ public sealed class NotifierTests : IDisposable
         await File.WriteAllTextAsync(_file, web.Url, Token);
 
         // So short that every event comes after a silence, as for an agent that was cut off.
-        var config = new ClusterConfig { Name = "shop", Notifications = [Hook], Health = new() { FailoverTimeout = TimeSpan.FromTicks(2) } };
+        var config =
+            new ClusterConfig { Name = "shop", Notifications = [Hook], Health = new() { FailoverTimeout = TimeSpan.FromTicks(2) } };
         using var stop = new CancellationTokenSource();
-        var agents = Task.WhenAll(Enumerable.Range(1, 3).Select(n => new Notifier($"pg0{n}", config, store, _sender, TimeProvider.System, NullLogger.Instance).RunAsync(stop.Token)));
+        var agents = Task.WhenAll(Enumerable.Range(1, 3)
+            .Select(n => new Notifier($"pg0{n}", config, store, _sender, TimeProvider.System, NullLogger.Instance).RunAsync(stop.Token)));
         var port = 0;
         List<long> written = [];
         try
@@ -69,7 +71,10 @@ public sealed class NotifierTests : IDisposable
         using var web = new WebReceiver();
         using var stranger = new WebReceiver { Tls = unknown.Server };
         web.Refusals.Enqueue(307);
-        foreach (var (url, said) in new[] { (web.Url, "HTTP 307"), (stranger.Url, "SecureConnectionError"), ("s3cret", "is no https:// URL") })
+        foreach (var (url, said) in new[]
+        {
+            (web.Url, "HTTP 307"), (stranger.Url, "SecureConnectionError"), ("s3cret", "is no https:// URL")
+        })
         {
             await File.WriteAllTextAsync(_file, url, Token);
             var error = await ErrorOfAsync(Hook);
@@ -85,7 +90,13 @@ public sealed class NotifierTests : IDisposable
     public async Task A_mail_gets_no_header_from_its_text_and_a_server_without_TLS_no_password()
     {
         using var server = new MailReceiver();
-        var mail = Hook with { Type = NotificationType.Mail, Server = new("127.0.0.1", server.Port), From = "a@example.org", To = ["b@example.org"] };
+        var mail = Hook with
+        {
+            Type = NotificationType.Mail,
+            Server = new("127.0.0.1", server.Port),
+            From = "a@example.org",
+            To = ["b@example.org"]
+        };
 
         Assert.Contains("STARTTLS", await ErrorOfAsync(mail with { User = "u", PasswordFile = _file }), StringComparison.Ordinal);
         Assert.Null(await ErrorOfAsync(mail with { Starttls = false }));

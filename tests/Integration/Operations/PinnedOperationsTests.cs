@@ -10,8 +10,8 @@ using PgCluster.Tests.Integration.Upgrade;
 namespace PgCluster.Tests.Integration.Operations;
 
 /// <summary>
-/// Plan and report of every operation as <c>--json</c> shows them, without their prose: scripts read them, and they stand in people's history.
-/// The tables are the .txt files of this folder; what a run saw lies beside their copies as .seen.
+/// Plan and report of every operation as <c>--json</c> shows them, without their prose: scripts read them, and they stand in people's
+/// history. The tables are the .txt files of this folder; what a run saw lies beside their copies as .seen.
 /// </summary>
 [Trait("Run", "all")]
 public sealed class PinnedOperationsTests
@@ -30,7 +30,8 @@ public sealed class PinnedOperationsTests
         string[] commands =
         [
             // The weight decides who gets the primary role in the handover.
-            "node set pg01 --weight 10", "failover --target pg02 --yes", "restart", "repair pg03 --method Clone --yes", "nodes suspend pg03 --why disks --drain",
+            "node set pg01 --weight 10", "failover --target pg02 --yes", "restart", "repair pg03 --method Clone --yes",
+            "nodes suspend pg03 --why disks --drain",
             "nodes handover pg02",
         ];
         foreach (var command in commands)
@@ -49,7 +50,11 @@ public sealed class PinnedOperationsTests
         string[] addresses;
         using (var ports = new LoopbackPorts())
         {
-            addresses = ["--host", "127.0.0.1", "--port", $"{ports.Take()}", "--agent", $"127.0.0.1:{ports.Take()}", "--http", $"127.0.0.1:{ports.Take()}"];
+            addresses =
+            [
+                "--host", "127.0.0.1", "--port", $"{ports.Take()}", "--agent", $"127.0.0.1:{ports.Take()}", "--http",
+                $"127.0.0.1:{ports.Take()}"
+            ];
         }
 
         await RecordAsync("node add pg04", [.. addresses, "--data-directory", Path.Combine(lab.Info.Path, "pg04", "data")]);
@@ -58,9 +63,13 @@ public sealed class PinnedOperationsTests
         await RecordAsync("node set pg03 --no-failover true");
 
         var port = lab.PortOf("pg01");
-        foreach (var (database, sql) in new[] { ("postgres", "CREATE DATABASE next OWNER app"), ("app", "CREATE TABLE orders (id int PRIMARY KEY)") })
+        foreach (var (database, sql) in new[]
         {
-            await using var server = NpgsqlDataSource.Create($"Host=127.0.0.1;Port={port};Passfile={lab.Info.PasswordFile};Username=postgres;Database={database}");
+            ("postgres", "CREATE DATABASE next OWNER app"), ("app", "CREATE TABLE orders (id int PRIMARY KEY)")
+        })
+        {
+            await using var server = NpgsqlDataSource.Create(
+                $"Host=127.0.0.1;Port={port};Passfile={lab.Info.PasswordFile};Username=postgres;Database={database}");
             await using var statement = server.CreateCommand(sql);
             await statement.ExecuteNonQueryAsync(Token);
         }
@@ -97,13 +106,15 @@ public sealed class PinnedOperationsTests
     private async Task RecordAsync(string command, params string[] addresses)
     {
         string[] words = [.. command.Split(' '), .. addresses];
-        await Poll.UntilAsync($"'{command}' is not refused", async () => (await TryAsync([.. words, "--dry-run"])).Code != 3, TimeSpan.FromMinutes(2));
+        await Poll.UntilAsync(
+            $"'{command}' is not refused", async () => (await TryAsync([.. words, "--dry-run"])).Code != 3, TimeSpan.FromMinutes(2));
         var rehearsal = JsonNode.Parse(await RunAsync([.. words, "--dry-run"]))!;
         var plan = rehearsal["operation"] ?? rehearsal;
         var output = JsonNode.Parse(await RunAsync(words))!;
         var (report, title) = output["steps"] is not null ? (output, "report")
             : output["report"] is { } inner ? (inner, "report, in the field 'report'")
-            : (JsonNode.Parse(await RunAsync(["history"]))!.AsArray().First(r => $"{r!["kind"]}" == $"{plan["kind"]}")!, $"output: {Fields(output)}\n  report, in the history");
+            : (JsonNode.Parse(await RunAsync(["history"]))!.AsArray().First(r => $"{r!["kind"]}" == $"{plan["kind"]}")!,
+                $"output: {Fields(output)}\n  report, in the history");
         _seen.AddRange(
         [
             $"pgcluster {command}",
@@ -112,14 +123,19 @@ public sealed class PinnedOperationsTests
                 ($"    {s!["number"],2} {s["name"],-12} {s["budget_seconds"],6} s  {(IsSet(s["undo"]) ? "undo" : "-"),-4}  {s["node"]}"
                     + (IsSet(s["point_of_no_return"]) ? " (point of no return)" : "")).TrimEnd()),
             $"  {title}: {Fields(report)}",
-            .. report["steps"]!.AsArray().Select(s => $"       {s!["name"],-12} {s["phase"],-8} {(IsSet(s["succeeded"]) ? "ok" : "failed")}  {s["node"]}".TrimEnd()),
+            .. report["steps"]!.AsArray()
+                .Select(s => $"       {s!["name"],-12} {s["phase"],-8} {(IsSet(s["succeeded"]) ? "ok" : "failed")}  {s["node"]}".TrimEnd()),
         ]);
     }
 
     // The fields that are set; with their values where every run has the same. Blockers are whatever transaction happens to be open.
     private static string Fields(JsonNode record) => string.Join(' ', record.AsObject()
         .Where(f => IsSet(f.Value) && f.Key is not ("steps" or "blockers"))
-        .Select(f => f.Key is "kind" or "outcome" || $"{f.Value}".StartsWith("pg0", StringComparison.Ordinal) && !$"{f.Value}".Contains(' ', StringComparison.Ordinal) ? $"{f.Key}={f.Value}" : f.Key)
+        .Select(f =>
+            f.Key is "kind" or "outcome"
+                || $"{f.Value}".StartsWith("pg0", StringComparison.Ordinal) && !$"{f.Value}".Contains(' ', StringComparison.Ordinal)
+                ? $"{f.Key}={f.Value}"
+                : f.Key)
         .Order(StringComparer.Ordinal));
 
     private static bool IsSet(JsonNode? value) => value?.ToJsonString() is not (null or "\"\"" or "0" or "false" or "[]");
@@ -131,7 +147,9 @@ public sealed class PinnedOperationsTests
         // Addresses have ports that differ from run to run.
         var seen = Regex.Replace(string.Join('\n', _seen) + "\n", @"127\.0\.0\.1:\d+", "SERVER");
         await File.WriteAllTextAsync(file + ".seen", seen, Token);
-        Assert.True(seen == await File.ReadAllTextAsync(file + ".txt", Token), $"A plan or report has changed: diff {file}.txt {file}.seen\n{seen}");
+        Assert.True(
+            seen == await File.ReadAllTextAsync(file + ".txt", Token),
+            $"A plan or report has changed: diff {file}.txt {file}.seen\n{seen}");
     }
 
     private async Task<string> RunAsync(string[] words)
@@ -144,7 +162,8 @@ public sealed class PinnedOperationsTests
     private async Task<(int Code, string Output, string Error)> TryAsync(string[] words)
     {
         string[] arguments = [.. words, "--json", "--config-file", _configFile, "--failover-health-check-timeout", "8s"];
-        using var process = Process.Start(new ProcessStartInfo(TestAgent.Path, arguments) { RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true })!;
+        using var process = Process.Start(new ProcessStartInfo(
+            TestAgent.Path, arguments) { RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true })!;
         var texts = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(Token), process.StandardError.ReadToEndAsync(Token));
         await process.WaitForExitAsync(Token);
         return (process.ExitCode, texts[0], texts[1]);

@@ -18,7 +18,13 @@ public sealed class PacemakerCluster : IAsyncLifetime
     internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
 
     /// <summary>Pacemaker moves in 3 to 12 s on a machine that does nothing else, and this one has more to do.</summary>
-    private static readonly Dictionary<string, string> Unhurried = new() { ["failover.migrate_timeout"] = "40s", ["failover.pause_expiry"] = "50s", ["failover.health_check_timeout"] = "10s", ["failover.lock_timeout"] = "15s" };
+    private static readonly Dictionary<string, string> Unhurried = new()
+    {
+        ["failover.migrate_timeout"] = "40s",
+        ["failover.pause_expiry"] = "50s",
+        ["failover.health_check_timeout"] = "10s",
+        ["failover.lock_timeout"] = "15s"
+    };
 
     private HostNetwork? _network;
 
@@ -44,7 +50,8 @@ public sealed class PacemakerCluster : IAsyncLifetime
 
         _network = await PacemakerLab.MakeHostsAsync(CancellationToken.None);
         await _network.ConnectAsync(CancellationToken.None);
-        Hosts = new PacemakerHosts(_network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path, Settings = Unhurried });
+        Hosts = new PacemakerHosts(
+            _network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path, Settings = Unhurried });
         await Hosts.StartAsync(null, CancellationToken.None);
         await Hosts.WaitUntilSoundAsync(Patience, CancellationToken.None);
         Config = ClusterConfiguration.Load(Hosts.ConfigFile, null).Config;
@@ -67,9 +74,13 @@ public sealed class PacemakerCluster : IAsyncLifetime
     }
 
     /// <summary>The primary's name.</summary>
-    public async Task<string> PrimaryAsync() => (await Cluster.GetNodesAsync(Token)).Single(n => n is { Role: NodeRole.Primary, State: NodeState.Running }).Name;
+    public async Task<string> PrimaryAsync() =>
+        (await Cluster.GetNodesAsync(Token)).Single(n => n is { Role: NodeRole.Primary, State: NodeState.Running }).Name;
 
-    /// <summary>Until Pacemaker, agents, poolers and the store agree: one primary, the others stream from it, one may take over, nothing is left over.</summary>
+    /// <summary>
+    /// Until Pacemaker, agents, poolers and the store agree: one primary, the others stream from it, one may take over, nothing is left
+    /// over.
+    /// </summary>
     public async Task WaitUntilSoundAsync()
     {
         PacemakerLab.SkipUnlessPossible();
@@ -93,7 +104,8 @@ public sealed class PacemakerCluster : IAsyncLifetime
 
     /// <summary>Until the store has that node's address as the primary's.</summary>
     public Task WaitUntilPublishedAsync(string node) =>
-        WaitUntilAsync($"{node} is published as the primary", async () => (await Store.GetAsync("/master", Token))?.Value == Hosts.Host(node).Address);
+        WaitUntilAsync(
+            $"{node} is published as the primary", async () => (await Store.GetAsync("/master", Token))?.Value == Hosts.Host(node).Address);
 
     /// <summary>What keeps the cluster from being sound; empty when nothing does.</summary>
     public async Task<string> AmissAsync()
@@ -113,8 +125,11 @@ public sealed class PacemakerCluster : IAsyncLifetime
         [
             .. cib.Moves.Select(m => $"{m.Id} is left"),
             .. roles.Servers.SelectMany(s => s.Failures.Select(f => $"{s.Node.Name} failed to {f.Key}")),
-            .. nodes.Where(n => n.State != NodeState.Running || (n.Name != roles.Primary.Node.Name && n.Upstream != roles.Primary.Node.Name)).Select(n => $"{n.Name} is {n.Role} {n.State} of {n.Upstream}: {n.Evidence}"),
-            .. poolers.Where(p => p.State != PoolerState.Active || p.PointsTo != address + ":5432").Select(p => $"{p.Name} is {p.State} and leads to {p.PointsTo}"),
+            .. nodes.Where(
+                n => n.State != NodeState.Running || (n.Name != roles.Primary.Node.Name && n.Upstream != roles.Primary.Node.Name))
+                .Select(n => $"{n.Name} is {n.Role} {n.State} of {n.Upstream}: {n.Evidence}"),
+            .. poolers.Where(p => p.State != PoolerState.Active || p.PointsTo != address + ":5432")
+                .Select(p => $"{p.Name} is {p.State} and leads to {p.PointsTo}"),
             .. (await Store.GetAsync("/master", Token))?.Value == address ? (string[])[] : ["the store names another"],
 
             // The agents hear later than one host's Pacemaker which standby is synchronous.
@@ -173,7 +188,8 @@ public sealed class PacemakerCluster : IAsyncLifetime
             texts.Add(await PacemakerHosts.ShowAsync(host, CancellationToken.None));
         }
 
-        texts.AddRange(Hosts.Units.Where(u => u.Name.StartsWith("agent-", StringComparison.Ordinal)).Select(u => $"--- {u.Name}:\n{string.Join('\n', File.ReadLines(u.LogFile).TakeLast(30))}"));
+        texts.AddRange(Hosts.Units.Where(u => u.Name.StartsWith("agent-", StringComparison.Ordinal))
+            .Select(u => $"--- {u.Name}:\n{string.Join('\n', File.ReadLines(u.LogFile).TakeLast(30))}"));
         return string.Join('\n', texts);
     }
 }

@@ -19,14 +19,16 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
 
         // They rest between commits: Pacemaker's scripts share two cores with them here, and what is looked for is an error, not a load.
-        await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = 16, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
+        await using var meter = await WriteGapMeter.StartAsync(
+            new WriteGapOptions { Uri = cluster.ClientUri, Writers = 16, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
         for (var i = 0; i < failovers; i++)
         {
             var from = await cluster.PrimaryAsync();
             var synchronous = (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n.SyncState == SyncState.Sync).Name;
             var report = await cluster.FailOverAsync(new FailoverRequest());
 
-            Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
+            Assert.True(
+                report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
             Assert.Equal((from, synchronous), (report.OldPrimary, report.NewPrimary));
 
             // Nodes that are ready can take over at once.
@@ -62,15 +64,18 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();
-        var async = (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n is { Role: NodeRole.Standby, SyncState: not SyncState.Sync }).Name;
+        var async = (await cluster.Cluster.GetNodesAsync(Token))
+            .Single(n => n is { Role: NodeRole.Standby, SyncState: not SyncState.Sync }).Name;
         await using var client = await cluster.ConnectAsync(async);
-        await using (var begin = new NpgsqlCommand("BEGIN; CREATE TABLE IF NOT EXISTS it_open (n int); INSERT INTO it_open VALUES (1)", client))
+        await using (var begin = new NpgsqlCommand(
+            "BEGIN; CREATE TABLE IF NOT EXISTS it_open (n int); INSERT INTO it_open VALUES (1)", client))
         {
             await begin.ExecuteNonQueryAsync(Token);
         }
 
         var request = new FailoverRequest();
-        await using (var hasty = ClusterConnection.Open(cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "1s" }))
+        await using (var hasty = ClusterConnection.Open(
+            cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "1s" }))
         {
             var refused = await (await hasty.PrepareAsync(request, Token)).RunAsync(null, Token);
             Assert.Equal((OperationOutcome.RolledBack, Reason.PauseTimeout), (refused.Outcome, refused.ErrorReason));
@@ -96,7 +101,9 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     {
         await cluster.WaitUntilSoundAsync();
         var (request, expiry) = (new FailoverRequest(), TimeSpan.FromSeconds(25));
-        await using var usual = ClusterConnection.Open(cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.migrate_timeout"] = "15s", ["failover.pause_expiry"] = "25s" });
+        await using var usual = ClusterConnection.Open(
+            cluster.Hosts.ConfigFile,
+            new Dictionary<string, string> { ["failover.migrate_timeout"] = "15s", ["failover.pause_expiry"] = "25s" });
         var operation = await usual.PrepareAsync(request, Token);
         var began = TimeProvider.System.GetTimestamp();
 

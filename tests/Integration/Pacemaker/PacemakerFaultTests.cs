@@ -44,12 +44,20 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
         await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = 2 }, Token);
         await using var impatient = ClusterConnection.Open(
-            cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "1s", ["failover.migrate_timeout"] = "2s", ["failover.undo_timeout"] = "120s" });
+            cluster.Hosts.ConfigFile, new Dictionary<string, string>
+            {
+                ["failover.pause_timeout"] = "1s",
+                ["failover.migrate_timeout"] = "2s",
+                ["failover.undo_timeout"] = "120s"
+            });
         var report = await (await impatient.PrepareAsync(new FailoverRequest(), Token)).RunAsync(null, Token);
 
-        Assert.True(report is { Outcome: OperationOutcome.RolledBack, ErrorReason: Reason.PlanStale }, $"{report.Outcome}: {report.Error}\n{await cluster.ShowAsync()}");
+        Assert.True(
+            report is { Outcome: OperationOutcome.RolledBack, ErrorReason: Reason.PlanStale },
+            $"{report.Outcome}: {report.Error}\n{await cluster.ShowAsync()}");
 
-        Assert.Contains(report.Steps, s => s is { Name: "move", Phase: StepPhase.Undo } && s.Detail.Contains($"; {report.NewPrimary} is the primary", StringComparison.Ordinal));
+        Assert.Contains(report.Steps, s => s is { Name: "move", Phase: StepPhase.Undo }
+            && s.Detail.Contains($"; {report.NewPrimary} is the primary", StringComparison.Ordinal));
 
         // What Pacemaker had begun it may bring to its end after that.
         await cluster.WaitUntilSoundAsync();
@@ -70,7 +78,9 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
 
             Assert.True(report.Outcome != OperationOutcome.Succeeded, $"{report.Outcome}\n{await cluster.ShowAsync()}");
             Assert.Contains(report.Steps, s => s is { Name: "move", Phase: StepPhase.Undo or StepPhase.Release, Succeeded: true });
-            Assert.All((await cluster.Cluster.GetPoolersAsync(Token)).Where(p => p.Name != plan.To), p => Assert.Equal(PoolerState.Active, p.State));
+            Assert.All(
+                (await cluster.Cluster.GetPoolersAsync(Token)).Where(p => p.Name != plan.To),
+                p => Assert.Equal(PoolerState.Active, p.State));
             Assert.Empty((await PacemakerHosts.ReadAsync(cluster.Hosts.Host(plan.From!), Token)).Moves);
         }
         finally
@@ -92,7 +102,8 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     public async Task Pacemaker_stopped_on_one_node_keeps_nobody_from_moving_the_primary()
     {
         await cluster.WaitUntilSoundAsync();
-        var bystander = (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n is { Role: NodeRole.Standby, SyncState: not SyncState.Sync }).Name;
+        var bystander = (await cluster.Cluster.GetNodesAsync(Token))
+            .Single(n => n is { Role: NodeRole.Standby, SyncState: not SyncState.Sync }).Name;
         await cluster.Hosts.StopPacemakerAsync(bystander, Token);
         try
         {
@@ -104,10 +115,13 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
             Assert.DoesNotContain(bystander, plan.Steps[^1].Node, StringComparison.Ordinal);
 
             var report = await failover.RunAsync(null, Token);
-            Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
+            Assert.True(
+                report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
             await AssertServedByAsync(report.NewPrimary!);
             var checks = await cluster.Cluster.CheckAsync(Token);
-            Assert.Contains(checks, c => c is { Name: "MemberOnline", Status: CheckStatus.Failed } && c.Evidence.Contains(bystander, StringComparison.Ordinal));
+            Assert.Contains(
+                checks,
+                c => c is { Name: "MemberOnline", Status: CheckStatus.Failed } && c.Evidence.Contains(bystander, StringComparison.Ordinal));
         }
         finally
         {
@@ -159,12 +173,15 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         var from = await cluster.PrimaryAsync();
         await MakeDivergeAsync(from);
 
-        // The resource agent leaves no lock file where a server was the last one of its partition: it is started then, and can stream from nobody.
+        // The resource agent leaves no lock file where a server was the last one of its partition: it is started then, and can stream from
+        // nobody.
         await cluster.WaitUntilSaidAsync($"{from} is said not to stream", c => DoesNotStream(c, from));
         await RepairAsync(new RepairRequest { Node = from, Method = method });
 
         // Whom it streams from is the resource agent's to say, at the next change of the primary too.
-        Assert.Equal("t", await cluster.Hosts.QueryAsync(from, "select count(*) = 0 from pg_file_settings where name = 'primary_conninfo' and sourcefile like '%postgresql.auto.conf'", Token));
+        Assert.Equal("t", await cluster.Hosts.QueryAsync(
+            from, "select count(*) = 0 from pg_file_settings where name = 'primary_conninfo' and sourcefile like '%postgresql.auto.conf'",
+            Token));
         var moved = await cluster.FailOverAsync(new FailoverRequest());
         Assert.True(moved.Outcome == OperationOutcome.Succeeded, moved.Error);
         await cluster.WaitUntilSoundAsync();
@@ -184,12 +201,17 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
 
         try
         {
-            await PacemakerCluster.WaitUntilAsync("its quorum is lost", async () => (await PacemakerHosts.ReadAsync(cluster.Hosts.Host(primary), Token)) is { HasQuorum: false });
+            await PacemakerCluster.WaitUntilAsync(
+                "its quorum is lost",
+                async () => (await PacemakerHosts.ReadAsync(cluster.Hosts.Host(primary), Token)) is { HasQuorum: false });
             var plan = (await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
 
             Assert.Empty(plan.Steps);
-            Assert.Contains(plan.Checks, c => c.Status == CheckStatus.Failed && c.Reason is Reason.PacemakerUnavailable or Reason.NoPrimary);
-            Assert.Contains(await cluster.Cluster.CheckAsync(Token), c => c is { Name: "PacemakerQuorum", Status: CheckStatus.Failed, Reason: Reason.NoQuorum });
+            Assert.Contains(
+                plan.Checks, c => c.Status == CheckStatus.Failed && c.Reason is Reason.PacemakerUnavailable or Reason.NoPrimary);
+            Assert.Contains(
+                await cluster.Cluster.CheckAsync(Token),
+                c => c is { Name: "PacemakerQuorum", Status: CheckStatus.Failed, Reason: Reason.NoQuorum });
             Assert.All(await cluster.Cluster.GetPoolersAsync(Token), p => Assert.Equal(PoolerState.Active, p.State));
         }
         finally
@@ -211,15 +233,18 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     {
         // Pacemaker's two sides agree on who the primary is a moment after they see each other again.
         IOperation repair = null!;
-        await PacemakerCluster.WaitUntilAsync("its repair may begin", async () => (repair = await cluster.Cluster.PrepareAsync(request, Token)).Plan.Steps.Count > 0);
+        await PacemakerCluster.WaitUntilAsync(
+            "its repair may begin", async () => (repair = await cluster.Cluster.PrepareAsync(request, Token)).Plan.Steps.Count > 0);
         var report = await repair.RunAsync(null, Token);
-        Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
+        Assert.True(
+            report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
         await cluster.WaitUntilSoundAsync();
     }
 
     /// <summary>A check that says so of a server that runs.</summary>
     private static bool DoesNotStream(PreflightCheck check, string node) =>
-        check is { Name: "StandbyStreams", Status: CheckStatus.Failed } && check.Evidence.Contains(node, StringComparison.Ordinal) && !check.Evidence.Contains("does not answer", StringComparison.Ordinal);
+        check is { Name: "StandbyStreams", Status: CheckStatus.Failed } && check.Evidence.Contains(node, StringComparison.Ordinal)
+        && !check.Evidence.Contains("does not answer", StringComparison.Ordinal);
 
     /// <summary>The node's server, which is the primary, gets writes that no other has, and another takes its place.</summary>
     private async Task MakeDivergeAsync(string from)
@@ -239,7 +264,9 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
             await cluster.WaitUntilPublishedAsync(next);
 
             // While it is being stopped it would send what only it has to the third one, over a connection that has only been interrupted.
-            await PacemakerCluster.WaitUntilAsync($"{from} is stopped", async () => (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n.Name == from).State == NodeState.Stopped);
+            await PacemakerCluster.WaitUntilAsync(
+                $"{from} is stopped",
+                async () => (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n.Name == from).State == NodeState.Stopped);
         }
         finally
         {
@@ -255,10 +282,12 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         var address = cluster.Hosts.Host(node).Address;
         foreach (var pooler in cluster.Config.Poolers.Where(p => p.Name != without))
         {
-            await PacemakerCluster.WaitUntilAsync($"{pooler.Name} leads to {node}", async () => await TryReachAsync(pooler.Name) == address);
+            await PacemakerCluster.WaitUntilAsync(
+                $"{pooler.Name} leads to {node}", async () => await TryReachAsync(pooler.Name) == address);
         }
 
-        Assert.All((await cluster.Cluster.GetPoolersAsync(Token)).Where(p => p.Name != without), p => Assert.Equal(PoolerState.Active, p.State));
+        Assert.All(
+            (await cluster.Cluster.GetPoolersAsync(Token)).Where(p => p.Name != without), p => Assert.Equal(PoolerState.Active, p.State));
     }
 
     /// <summary>Does something before a step begins, and lets it wait for that.</summary>

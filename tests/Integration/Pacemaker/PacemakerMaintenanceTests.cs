@@ -20,7 +20,9 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
         await cluster.Cluster.SuspendAsync(TimeSpan.FromMinutes(10), "patching", Me, force: false, Token);
 
         Assert.True((await ReadAsync()).InMaintenance);
-        Assert.Contains((await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks, c => c is { Name: "NotInMaintenance", Status: CheckStatus.Failed });
+        Assert.Contains(
+            (await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks,
+            c => c is { Name: "NotInMaintenance", Status: CheckStatus.Failed });
         Assert.NotNull(await cluster.Cluster.ResumeAsync(Me, force: false, Token));
         Assert.False((await ReadAsync()).InMaintenance);
     }
@@ -58,14 +60,24 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();
-        var refused = (await cluster.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = primary, Why = "patching", Actor = Me }, Token)).Plan;
+        var refused =
+            (await cluster.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = primary, Why = "patching", Actor = Me }, Token)).Plan;
         Assert.Contains(refused.Checks, c => c is { Name: "Primary", Status: CheckStatus.Failed, Reason: Reason.NodeNeeded });
 
-        var request = new NodeSuspensionRequest { Node = primary, Drain = true, DrainTimeout = TimeSpan.FromSeconds(5), Force = true, Why = "patching", Actor = Me };
+        var request = new NodeSuspensionRequest
+        {
+            Node = primary,
+            Drain = true,
+            DrainTimeout = TimeSpan.FromSeconds(5),
+            Force = true,
+            Why = "patching",
+            Actor = Me
+        };
         var operation = await cluster.Cluster.PrepareAsync(request, Token);
         var (report, suspension) = (await operation.RunAsync(null, Token), operation.Details);
 
-        Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
+        Assert.True(
+            report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
         Assert.NotNull(suspension);
         Assert.NotEqual(primary, await cluster.PrimaryAsync());
         Assert.True((await ReadAsync()).Nodes.Single(n => n.Name == primary).InStandby);

@@ -9,7 +9,10 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>A real Pacemaker whose nodes are on their way from pgsql-cluster-manager to us: one agent is ours, the others speak its service only, and its supervise and proxies are beside them.</summary>
+/// <summary>
+/// A real Pacemaker whose nodes are on their way from pgsql-cluster-manager to us: one agent is ours, the others speak its service only,
+/// and its supervise and proxies are beside them.
+/// </summary>
 [Collection(PacemakerGroup.Name)]
 [Trait("Run", "all")]
 public sealed class PacemakerMixedTests(PacemakerCluster cluster)
@@ -27,20 +30,29 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
         try
         {
             IReadOnlyList<ClusterNode> nodes = [];
-            await PacemakerCluster.WaitUntilAsync("somebody is synchronous", async () => (nodes = await half.Cluster.GetNodesAsync(Token)).Any(n => n.SyncState == SyncState.Sync));
+            await PacemakerCluster.WaitUntilAsync(
+                "somebody is synchronous",
+                async () => (nodes = await half.Cluster.GetNodesAsync(Token)).Any(n => n.SyncState == SyncState.Sync));
             synchronous = nodes.Single(n => n.SyncState == SyncState.Sync).Name;
-            Assert.Equal((NodeRole.Standby, NodeState.Running, SyncState.Sync), nodes.Where(n => n.Name == synchronous).Select(n => (n.Role, n.State, n.SyncState)).Single());
-            Assert.All(nodes.Where(n => theirs.Contains(n.Name)), n => Assert.StartsWith($"pgsql-cluster-manager's agent; as {primary} sees it in Pacemaker", n.Evidence, StringComparison.Ordinal));
+            Assert.Equal(
+                (NodeRole.Standby, NodeState.Running, SyncState.Sync),
+                nodes.Where(n => n.Name == synchronous).Select(n => (n.Role, n.State, n.SyncState)).Single());
+            Assert.All(nodes.Where(n => theirs.Contains(n.Name)), n => Assert.StartsWith(
+                $"pgsql-cluster-manager's agent; as {primary} sees it in Pacemaker", n.Evidence, StringComparison.Ordinal));
 
             var pooler = cluster.Config.Poolers.Single(p => p.Node == synchronous);
-            await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = $"postgresql://app@{pooler.Host}:{pooler.Port}/app", Writers = 8 }, Token);
+            await using var meter = await WriteGapMeter.StartAsync(
+                new WriteGapOptions { Uri = $"postgresql://app@{pooler.Host}:{pooler.Port}/app", Writers = 8 }, Token);
             var there = await FailOverAsync(half);
             Assert.Equal((primary, synchronous), (there.OldPrimary, there.NewPrimary));
             Assert.Equal(cluster.Hosts.Host(synchronous).Address, (await cluster.Store.GetAsync("/master", Token))!.Value);
-            Assert.Contains(there.Steps, s => s.Name == "repoint" && s.Detail.Contains("pgsql-cluster-manager's agent does not say it", StringComparison.Ordinal));
+            Assert.Contains(
+                there.Steps,
+                s => s.Name == "repoint" && s.Detail.Contains("pgsql-cluster-manager's agent does not say it", StringComparison.Ordinal));
 
             // The primary's agent is theirs now: only Pacemaker says who is what, and nobody removes the lock file that it leaves.
-            await PacemakerCluster.WaitUntilAsync("somebody is synchronous", async () => (await half.Cluster.GetNodesAsync(Token)).Any(n => n.SyncState == SyncState.Sync));
+            await PacemakerCluster.WaitUntilAsync(
+                "somebody is synchronous", async () => (await half.Cluster.GetNodesAsync(Token)).Any(n => n.SyncState == SyncState.Sync));
             var plan = (await half.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
             Assert.Contains(plan.Checks, c => c is { Name: "PacemakerWouldDo", Status: CheckStatus.Passed });
             Assert.Contains(plan.Checks, c => c is { Name: "PauseBlockers", Status: CheckStatus.Warning });
@@ -53,7 +65,8 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
             Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
             Assert.Empty((await PacemakerHosts.ReadAsync(cluster.Hosts.Host(primary), Token)).Moves);
             Assert.All(half.Agents, a => Assert.DoesNotContain(a.Calls, c => c is "migrate" or "unmigrate"));
-            Assert.All(half.Agents, a => Assert.Contains(a.Calls, c => c == $"pause {cluster.Config.Failover.PauseTimeout.TotalSeconds:0} {cluster.Config.Failover.PauseExpiry.TotalSeconds:0}"));
+            Assert.All(half.Agents, a => Assert.Contains(a.Calls, c =>
+                c == $"pause {cluster.Config.Failover.PauseTimeout.TotalSeconds:0} {cluster.Config.Failover.PauseExpiry.TotalSeconds:0}"));
         }
         finally
         {
@@ -72,7 +85,10 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
         return report;
     }
 
-    /// <summary>The nodes that are pgsql-cluster-manager's still: our agents and proxies there are stopped, and stand-ins of its agent, its supervise and its proxy are there instead until it is disposed.</summary>
+    /// <summary>
+    /// The nodes that are pgsql-cluster-manager's still: our agents and proxies there are stopped, and stand-ins of its agent, its
+    /// supervise and its proxy are there instead until it is disposed.
+    /// </summary>
     private sealed class HalfWay : IAsyncDisposable
     {
         private readonly PacemakerCluster _whole;
@@ -134,7 +150,8 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
             File.Delete(_file);
         }
 
-        private static PgBouncerConsole Console(PoolerConfig pooler) => new(new PgBouncerAddress(pooler.Host, pooler.Port), pooler.User, () => "", TimeProvider.System);
+        private static PgBouncerConsole Console(PoolerConfig pooler) =>
+            new(new PgBouncerAddress(pooler.Host, pooler.Port), pooler.User, () => "", TimeProvider.System);
 
         private async Task BeginAsync()
         {
@@ -164,7 +181,9 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
                 try
                 {
                     var cib = await PacemakerHosts.ReadAsync(_whole.Hosts.Host(node), _stop.Token);
-                    if (cib.HasQuorum && cib.Nodes.FirstOrDefault(n => n.Attributes.GetValueOrDefault("Postgresql-data-status") == "LATEST") is { } latest && latest.Name != last)
+                    if (cib.HasQuorum
+                        && cib.Nodes.FirstOrDefault(n => n.Attributes.GetValueOrDefault("Postgresql-data-status") == "LATEST") is { } latest
+                        && latest.Name != last)
                     {
                         await _whole.Store.CompareAndUpdateAsync("/master", _whole.Hosts.Host(latest.Name).Address, _stop.Token);
                         last = latest.Name;
@@ -192,7 +211,8 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
                     if (await _whole.Store.GetAsync("/master", _stop.Token) is { } entry && entry.Value != last)
                     {
                         var server = _whole.Hosts.State.Servers.Single(s => s.Host == entry.Value);
-                        await File.WriteAllTextAsync(_whole.Hosts.Paths.Cluster.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, server), _stop.Token);
+                        await File.WriteAllTextAsync(
+                            _whole.Hosts.Paths.Cluster.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, server), _stop.Token);
                         await console.ReloadAsync(_stop.Token);
                         last = entry.Value;
                     }

@@ -12,7 +12,9 @@ using PgcmClient = PgCluster.Protos.Pgcm.Failover.FailoverClient;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>Our agents under pgsql-cluster-manager's client, over a real Pacemaker: the same calls in the same order as its pipeline makes them.</summary>
+/// <summary>
+/// Our agents under pgsql-cluster-manager's client, over a real Pacemaker: the same calls in the same order as its pipeline makes them.
+/// </summary>
 [Collection(PacemakerGroup.Name)]
 [Trait("Run", "all")]
 public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
@@ -23,7 +25,11 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
     public async Task The_pipeline_of_pgcm_moves_the_primary_and_its_nodes_clients_do_not_notice()
     {
         var tls = new GrpcTlsOptions(cluster.Config.Tls.CaFile, cluster.Config.Tls.CertFile, cluster.Config.Tls.KeyFile);
-        await FailOverAsItsClientAsync([.. cluster.Config.Nodes.Select(n => GrpcConnection.Open(new Uri($"https://{n.Agent}"), new GrpcConnectionOptions { Tls = tls }))]);
+        await FailOverAsItsClientAsync(
+            [
+                .. cluster.Config.Nodes.Select(
+                    n => GrpcConnection.Open(new Uri($"https://{n.Agent}"), new GrpcConnectionOptions { Tls = tls }))
+            ]);
     }
 
     [Fact]
@@ -38,7 +44,8 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
 
             // Nothing else is to be had there.
             using var open = GrpcConnection.Open(new Uri($"http://{PgcmOf(cluster.Config.Nodes[0])}"));
-            var refused = await Assert.ThrowsAsync<RpcException>(() => new NodeAgent.NodeAgentClient(open).GetStatusAsync(new GetStatusRequest(), cancellationToken: Token).ResponseAsync);
+            var refused = await Assert.ThrowsAsync<RpcException>(
+                () => new NodeAgent.NodeAgentClient(open).GetStatusAsync(new GetStatusRequest(), cancellationToken: Token).ResponseAsync);
             Assert.Equal(StatusCode.Unimplemented, refused.StatusCode);
         }
         finally
@@ -54,18 +61,24 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
         var next = (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n.SyncState == SyncState.Sync);
         var pooler = cluster.Config.Poolers.First(p => p.Node.Length > 0);
-        await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = $"postgresql://app@{pooler.Host}:{pooler.Port}/app", Writers = 8 }, Token);
+        await using var meter = await WriteGapMeter.StartAsync(
+            new WriteGapOptions { Uri = $"postgresql://app@{pooler.Host}:{pooler.Port}/app", Writers = 8 }, Token);
         foreach (var agent in agents)
         {
-            Assert.Equal(HealthCheckResponse.Types.Status.Healthy, (await CallAsync(agent, a => a.health_checkAsync(new Empty(), cancellationToken: Token))).Status);
+            Assert.Equal(
+                HealthCheckResponse.Types.Status.Healthy,
+                (await CallAsync(agent, a => a.health_checkAsync(new Empty(), cancellationToken: Token))).Status);
         }
 
-        await using (await cluster.Store.AcquireLockAsync("/master/", new LockHolder("", ""), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
+        await using (await cluster.Store.AcquireLockAsync(
+            "/master/", new LockHolder("", ""), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
         {
-            await Task.WhenAll(agents.Select(a => CallAsync(a, a => a.pauseAsync(new PauseRequest { Timeout = 5, Expiry = 25 }, cancellationToken: Token))));
+            await Task.WhenAll(agents.Select(
+                a => CallAsync(a, a => a.pauseAsync(new PauseRequest { Timeout = 5, Expiry = 25 }, cancellationToken: Token))));
             var migrated = await CallAsync(agents[^1], a => a.migrateAsync(new Empty(), cancellationToken: Token));
             Assert.Equal((next.Name, next.Host), (migrated.MigratingTo, migrated.Address));
-            await Poll.UntilAsync("the key has the address", async () => (await cluster.Store.GetAsync("/master", Token))?.Value == migrated.Address);
+            await Poll.UntilAsync(
+                "the key has the address", async () => (await cluster.Store.GetAsync("/master", Token))?.Value == migrated.Address);
             await CallAsync(agents[0], a => a.unmigrateAsync(new Empty(), cancellationToken: Token));
             await Task.WhenAll(agents.Select(a => CallAsync(a, a => a.resumeAsync(new Empty(), cancellationToken: Token))));
         }
@@ -84,12 +97,15 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
 
     private static HostPort PgcmOf(NodeConfig node) => new(node.Host, 8080);
 
-    /// <summary>The cluster in that product's keys, with tables of ours for what it has no word for. The data directory is Pacemaker's to say.</summary>
+    /// <summary>
+    /// The cluster in that product's keys, with tables of ours for what it has no word for. The data directory is Pacemaker's to say.
+    /// </summary>
     private static string AsItsFile(ClusterConfig config)
     {
         var nodes = config.Nodes.Select(n => n with { DataDirectory = "", Pgcm = PgcmOf(n) });
         string[] tables = ["tls]", "postgres]", "[nodes]]", "[poolers]]"];
-        var ours = ConfigRenderer.Render(config with { Nodes = [.. nodes] }, comments: false).Split("\n[").Where(table => tables.Any(name => table.StartsWith(name, StringComparison.Ordinal)));
+        var ours = ConfigRenderer.Render(config with { Nodes = [.. nodes] }, comments: false).Split("\n[")
+            .Where(table => tables.Any(name => table.StartsWith(name, StringComparison.Ordinal)));
         return $"""
             etcd-endpoints = [{string.Join(", ", config.Etcd.Endpoints.Select(e => $"\"{e}\""))}]
             etcd-namespace = "{config.Etcd.Namespace}"
@@ -115,5 +131,6 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
     }
 
-    private static async Task<T> CallAsync<T>(GrpcChannel agent, Func<PgcmClient, AsyncUnaryCall<T>> method) => await method(new PgcmClient(agent));
+    private static async Task<T> CallAsync<T>(GrpcChannel agent, Func<PgcmClient, AsyncUnaryCall<T>> method) =>
+        await method(new PgcmClient(agent));
 }

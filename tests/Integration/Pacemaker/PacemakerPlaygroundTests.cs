@@ -36,7 +36,14 @@ public sealed class PacemakerPlaygroundTests : IAsyncDisposable
     {
         PacemakerLab.SkipUnlessPossible();
         var name = _lab.NewName();
-        var options = new PlaygroundOptions { Name = name, Manager = ClusterManager.Pacemaker, AgentExecutable = TestAgent.Path, Tls = true, ReadyTimeout = TimeSpan.FromMinutes(6) };
+        var options = new PlaygroundOptions
+        {
+            Name = name,
+            Manager = ClusterManager.Pacemaker,
+            AgentExecutable = TestAgent.Path,
+            Tls = true,
+            ReadyTimeout = TimeSpan.FromMinutes(6)
+        };
 
         var mounts = await File.ReadAllTextAsync("/proc/self/mounts", Token);
         var made = await _lab.Manager(_ => new AgentLauncher(null)).CreateAsync(options, null, Token);
@@ -62,7 +69,8 @@ public sealed class PacemakerPlaygroundTests : IAsyncDisposable
 
         var again = await _lab.Manager().GetAsync(name, Token);
         Assert.Equal(made.Processes.Select(process => process.Pid), again.Processes.Select(process => process.Pid));
-        var second = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Manager().CreateAsync(options with { Name = _lab.NewName() }, null, Token));
+        var second = await Assert.ThrowsAsync<PgClusterException>(
+            () => _lab.Manager().CreateAsync(options with { Name = _lab.NewName() }, null, Token));
         Assert.Equal((Reason.InvalidArgument, name), (second.Reason, second.Target));
         await using (var elsewhere = new PlaygroundLab())
         {
@@ -85,7 +93,14 @@ public sealed class PacemakerPlaygroundTests : IAsyncDisposable
         PacemakerLab.SkipUnlessPossible();
         var name = _lab.NewName();
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Manager().CreateAsync(
-            new PlaygroundOptions { Name = name, Manager = ClusterManager.Pacemaker, AgentExecutable = TestAgent.Path, ReadyTimeout = TimeSpan.FromSeconds(5) }, null, Token));
+            new PlaygroundOptions
+            {
+                Name = name,
+                Manager = ClusterManager.Pacemaker,
+                AgentExecutable = TestAgent.Path,
+                ReadyTimeout = TimeSpan.FromSeconds(5)
+            },
+            null, Token));
         Assert.Equal(Reason.PlaygroundFailed, error.Reason);
         Assert.Contains("within 5 s", error.Message, StringComparison.Ordinal);
         _lab.AssertGone(name, []);

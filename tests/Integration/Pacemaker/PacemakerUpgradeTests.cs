@@ -4,7 +4,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>Agents under a real Pacemaker that are followed by others, with certificates, while clients write. Two minutes, so only when asked for.</summary>
+/// <summary>
+/// Agents under a real Pacemaker that are followed by others, with certificates, while clients write. Two minutes, so only when asked for.
+/// </summary>
 [Collection(PacemakerPlaygroundGroup.Name)]
 [Trait("Run", "all")]
 public sealed class PacemakerUpgradeTests
@@ -17,7 +19,12 @@ public sealed class PacemakerUpgradeTests
     {
         var network = await PacemakerLab.MakeHostsAsync(Token);
         var directory = Path.Combine(Path.GetTempPath(), "pgcluster-" + Guid.NewGuid().ToString("N")[..8]);
-        var hosts = new PacemakerHosts(network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path, Settings = new Dictionary<string, string> { ["agent.handoff_directory"] = directory } });
+        var hosts = new PacemakerHosts(network, new PacemakerHostsOptions
+        {
+            Agents = true,
+            AgentExecutable = TestAgent.Path,
+            Settings = new Dictionary<string, string> { ["agent.handoff_directory"] = directory }
+        });
         try
         {
             await network.ConnectAsync(Token);

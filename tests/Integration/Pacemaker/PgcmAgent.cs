@@ -17,8 +17,8 @@ using PgcmService = PgCluster.Protos.Pgcm.Failover;
 namespace PgCluster.Tests.Integration.Pacemaker;
 
 /// <summary>
-/// A stand-in for pgsql-cluster-manager's agent on the wire: plain text, its own service and no other, and its ways: whole seconds, a timeout of 0 that is over at once, an expiry of 0 that never comes, and one that
-/// belongs to no pause.
+/// A stand-in for pgsql-cluster-manager's agent on the wire: plain text, its own service and no other, and its ways: whole seconds, a
+/// timeout of 0 that is over at once, an expiry of 0 that never comes, and one that belongs to no pause.
 /// </summary>
 internal sealed class PgcmAgent : IAsyncDisposable
 {
@@ -89,7 +89,11 @@ internal sealed class PgcmAgent : IAsyncDisposable
             _ = ExpireAsync(TimeSpan.FromSeconds(request.Expiry));
         }
 
-        return new PauseResponse { CreatedAt = created, ExpiresAt = Timestamp.FromDateTimeOffset(created.ToDateTimeOffset() + TimeSpan.FromSeconds(request.Expiry)) };
+        return new PauseResponse
+        {
+            CreatedAt = created,
+            ExpiresAt = Timestamp.FromDateTimeOffset(created.ToDateTimeOffset() + TimeSpan.FromSeconds(request.Expiry))
+        };
     }
 
     private async Task ExpireAsync(TimeSpan expiry)
@@ -118,10 +122,13 @@ internal sealed class PgcmAgent : IAsyncDisposable
 
         public override Task<PauseResponse> pause(PauseRequest request, ServerCallContext context) => agent.PauseAsync(request, context);
 
-        public override Task<ResumeResponse> resume(Protos.Pgcm.Empty request, ServerCallContext context) => agent.ResumeAsync(request, context);
+        public override Task<ResumeResponse> resume(Protos.Pgcm.Empty request, ServerCallContext context) =>
+            agent.ResumeAsync(request, context);
 
-        public override Task<MigrateResponse> migrate(Protos.Pgcm.Empty request, ServerCallContext context) => Task.FromResult(agent.Was("migrate", new MigrateResponse()));
+        public override Task<MigrateResponse> migrate(Protos.Pgcm.Empty request, ServerCallContext context) =>
+            Task.FromResult(agent.Was("migrate", new MigrateResponse()));
 
-        public override Task<UnmigrateResponse> unmigrate(Protos.Pgcm.Empty request, ServerCallContext context) => Task.FromResult(agent.Was("unmigrate", new UnmigrateResponse()));
+        public override Task<UnmigrateResponse> unmigrate(Protos.Pgcm.Empty request, ServerCallContext context) =>
+            Task.FromResult(agent.Was("unmigrate", new UnmigrateResponse()));
     }
 }

@@ -17,7 +17,10 @@ using PgCluster.Tests.Integration.PgBouncer;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>A real PgBouncer that pgsql-cluster-manager's agent keeps, paused and resumed by our client; with TLS configured for ours that agent has none yet.</summary>
+/// <summary>
+/// A real PgBouncer that pgsql-cluster-manager's agent keeps, paused and resumed by our client; with TLS configured for ours that agent has
+/// none yet.
+/// </summary>
 [Collection(PgBouncerGroup.Name)]
 [SupportedOSPlatform("linux")]
 public sealed class PgcmPoolerTests(PostgresInstance postgres)
@@ -41,7 +44,8 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         Assert.Contains("has no word for whether its pooler is paused", seen.Evidence, StringComparison.Ordinal);
 
         var lease = await keeper.PauseAsync("op1", "ann", TimeSpan.FromSeconds(29.5), TimeSpan.FromSeconds(299.001), Token);
-        Assert.Equal(("op1", "pg01", "ann", TimeSpan.FromSeconds(300)), (lease.Id, lease.Pooler, lease.Holder, lease.ExpiresAt - lease.CreatedAt));
+        Assert.Equal(
+            ("op1", "pg01", "ann", TimeSpan.FromSeconds(300)), (lease.Id, lease.Pooler, lease.Holder, lease.ExpiresAt - lease.CreatedAt));
         await AssertPausedAsync(bouncer, true);
         Assert.True(await keeper.ResumeAsync("op1", Token));
         await AssertPausedAsync(bouncer, false);
@@ -70,7 +74,8 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
             await command.ExecuteScalarAsync(Token);
         }
 
-        var late = await Assert.ThrowsAsync<PgClusterException>(() => keeper.PauseAsync("op2", "ann", TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(1), Token));
+        var late = await Assert.ThrowsAsync<PgClusterException>(
+            () => keeper.PauseAsync("op2", "ann", TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(1), Token));
         Assert.Equal(Reason.PauseTimeout, late.Reason);
         Assert.Contains("in 1 s", late.Message, StringComparison.Ordinal);
         await AssertPausedAsync(bouncer, false);
@@ -87,8 +92,10 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         for (var i = 0; i < 3; i++)
         {
             Assert.True((await keeper.GetAsync(Token)).IsPgcm);
-            Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Node("pg01").GetStatusAsync(Token))).Reason);
-            Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => new GrpcPacemakerAgent(peers.Agent("pg01")).ClearMoveAsync(Token))).Reason);
+            Assert.Equal(
+                Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Node("pg01").GetStatusAsync(Token))).Reason);
+            Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(
+                () => new GrpcPacemakerAgent(peers.Agent("pg01")).ClearMoveAsync(Token))).Reason);
         }
 
         // Each look asks for ours first; an order between looks loses no time with that.
@@ -121,7 +128,8 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         foreach (var config in new[] { plain, plain with { Tls = Tls(certificates) } })
         {
             using var peers = new GrpcClusterPeers(config, TimeProvider.System);
-            Assert.Equal(Reason.AgentUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => new GrpcPacemakerAgent(peers.Agent("pg01")).ClearMoveAsync(Token))).Reason);
+            Assert.Equal(Reason.AgentUnreachable, (await Assert.ThrowsAsync<PgClusterException>(
+                () => new GrpcPacemakerAgent(peers.Agent("pg01")).ClearMoveAsync(Token))).Reason);
         }
 
         Assert.Empty(agent.Calls);
@@ -135,12 +143,15 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         var config = Config(bouncer, agent.Address, null) with { Manager = ClusterManager.Native };
         using var peers = new GrpcClusterPeers(config, TimeProvider.System);
 
-        Assert.Equal(Reason.AgentUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Node("pg01").GetStatusAsync(Token))).Reason);
-        Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Pooler("pg01", config.Poolers[0].Keeper.ToString()).GetAsync(Token))).Reason);
+        Assert.Equal(
+            Reason.AgentUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Node("pg01").GetStatusAsync(Token))).Reason);
+        Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(
+            () => peers.Pooler("pg01", config.Poolers[0].Keeper.ToString()).GetAsync(Token))).Reason);
         Assert.Empty(agent.Calls);
     }
 
-    private static TlsConfig Tls(TestCertificates certificates) => new() { CaFile = certificates.CaFile, CertFile = certificates.Client.CertFile!, KeyFile = certificates.Client.KeyFile! };
+    private static TlsConfig Tls(TestCertificates certificates) =>
+        new() { CaFile = certificates.CaFile, CertFile = certificates.Client.CertFile!, KeyFile = certificates.Client.KeyFile! };
 
     /// <summary>Of a node where nobody listens for our agent yet.</summary>
     private static ClusterConfig Config(PgBouncerServer bouncer, HostPort pgcm, TestCertificates? certificates)
@@ -155,7 +166,8 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
             Manager = ClusterManager.Pacemaker,
             Failover = new FailoverConfig { HealthCheckTimeout = TimeSpan.FromSeconds(30) },
             Tls = certificates is null ? new TlsConfig() : Tls(certificates),
-            Nodes = [new NodeConfig { Name = "pg01", Host = "127.0.0.1", Agent = agent, Http = new HostPort("127.0.0.1", 8433), Pgcm = pgcm }],
+            Nodes =
+                [new NodeConfig { Name = "pg01", Host = "127.0.0.1", Agent = agent, Http = new HostPort("127.0.0.1", 8433), Pgcm = pgcm }],
             Poolers =
             [
                 new PoolerConfig

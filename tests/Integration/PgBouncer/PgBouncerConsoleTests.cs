@@ -74,7 +74,9 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     public async Task The_connections_that_it_may_open_are_those_of_its_pools_up_to_each_databases_limit()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(
-            postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres pool_size=7 reserve_pool=2\nsmall = host=127.0.0.1 port={0} dbname=postgres pool_size=30 max_db_connections=4");
+            postgres,
+            databases: "app = host=127.0.0.1 port={0} dbname=postgres pool_size=7 reserve_pool=2\n"
+                + "small = host=127.0.0.1 port={0} dbname=postgres pool_size=30 max_db_connections=4");
         await using var console = bouncer.Console();
 
         Assert.Equal(7 + 2 + 4, (await console.LookAsync(Token)).MostServers);
@@ -108,7 +110,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await PauseAsync(console);
         var began = Stopwatch.GetTimestamp();
         var waiting = command.ExecuteScalarAsync(Token);
-        await Poll.UntilAsync("the client has waited too long", () => waiting.IsCompleted || Stopwatch.GetElapsedTime(began) > TimeSpan.FromSeconds(seconds));
+        await Poll.UntilAsync(
+            "the client has waited too long", () => waiting.IsCompleted || Stopwatch.GetElapsedTime(began) > TimeSpan.FromSeconds(seconds));
         await console.ResumeAsync(Token);
 
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => waiting);
@@ -146,7 +149,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await using var hung = await bouncer.OpenClientAsync();
         await using var command = new NpgsqlCommand("SELECT pg_backend_pid()", hung);
         var backend = (int)(await command.ExecuteScalarAsync(Token))!;
-        Assert.Equal(new PoolerServer("app", "127.0.0.1", postgres.Port, InUse: false), Assert.Single(await console.ShowServersAsync(Token)));
+        Assert.Equal(
+            new PoolerServer("app", "127.0.0.1", postgres.Port, InUse: false), Assert.Single(await console.ShowServersAsync(Token)));
 
         Assert.Equal(0, NativeMethods.Kill(backend, NativeMethods.SigStop));
         try
@@ -255,7 +259,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await using var console = new PgBouncerConsole(bouncer.Socket, "stats", () => PgBouncerServer.Password, TimeProvider.System);
 
         // The console answers with the SQLSTATE of "already paused" and "not paused".
-        Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => console.PreparePauseAsync(Token))).Reason);
+        Assert.Equal(
+            Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => console.PreparePauseAsync(Token))).Reason);
         Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => console.PauseAsync(Token))).Reason);
         Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => console.ResumeAsync(Token))).Reason);
         await AssertServesAsync(bouncer, console);
@@ -306,7 +311,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await SelectAsync(client);
 
         var pausing = PauseAsync(console);
-        await ServerProcess.WaitAsync("the pause to be shown", async () => (await console.ShowDatabasesAsync(Token)).Any(database => database.Paused));
+        await ServerProcess.WaitAsync(
+            "the pause to be shown", async () => (await console.ShowDatabasesAsync(Token)).Any(database => database.Paused));
         var waiting = SelectAsync(other);
         await WaitForWaitingAsync(console, 1);
         Assert.False(pausing.IsCompleted);
@@ -330,7 +336,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await SelectAsync(client);
         using var caller = new CancellationTokenSource();
         var pausing = console.PauseAsync(caller.Token);
-        await ServerProcess.WaitAsync("the pause to be shown", async () => (await console.ShowDatabasesAsync(Token)).Any(database => database.Paused));
+        await ServerProcess.WaitAsync(
+            "the pause to be shown", async () => (await console.ShowDatabasesAsync(Token)).Any(database => database.Paused));
 
         await caller.CancelAsync();
 
@@ -355,7 +362,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var relay = new Relay(bouncer.Port);
-        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
+        await using var console = new PgBouncerConsole(
+            new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
         await console.PreparePauseAsync(Token);
         var made = relay.Made;
         await console.PreparePauseAsync(Token);
@@ -375,7 +383,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
             postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres\nold = host=127.0.0.1 port={0} dbname=postgres");
         await using var console = bouncer.Console();
         await console.PreparePauseAsync(Token);
-        await bouncer.WriteConfigAsync($"app = host=127.0.0.1 port={postgres.Port} dbname=postgres\nlater = host=127.0.0.1 port={postgres.Port} dbname=postgres");
+        await bouncer.WriteConfigAsync(
+            $"app = host=127.0.0.1 port={postgres.Port} dbname=postgres\nlater = host=127.0.0.1 port={postgres.Port} dbname=postgres");
         await console.ReloadAsync(Token);
 
         await PauseAsync(console);
@@ -396,7 +405,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await using var console = bouncer.Console();
         await console.PreparePauseAsync(Token);
         await bouncer.StopAsync();
-        Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => console.PreparePauseAsync(Token))).Reason);
+        Assert.Equal(
+            Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => console.PreparePauseAsync(Token))).Reason);
         await bouncer.StartAsync();
         await console.PreparePauseAsync(Token);
         await bouncer.StopAsync();
@@ -413,7 +423,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     [InlineData(false)]
     public async Task Token_that_ends_at_any_moment_of_a_pause_leaves_nothing_paused(bool prepared)
     {
-        await using var bouncer = await PgBouncerServer.StartAsync(postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres\n" + OnDemand);
+        await using var bouncer = await PgBouncerServer.StartAsync(
+            postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres\n" + OnDemand);
         await using var console = bouncer.Console();
         int reached = 0, ended = 0;
         for (var microseconds = 0; microseconds < 3000; microseconds += 50)
@@ -456,12 +467,14 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var relay = new Relay(bouncer.Port);
-        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
+        await using var console = new PgBouncerConsole(
+            new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
         await using var client = await bouncer.OpenClientAsync();
         await using var transaction = await client.BeginTransactionAsync(Token);
         await SelectAsync(client);
         var pausing = console.PauseAsync(Token);
-        await ServerProcess.WaitAsync("the pause to be shown", async () => (await console.ShowDatabasesAsync(Token)).Any(database => database.Paused));
+        await ServerProcess.WaitAsync(
+            "the pause to be shown", async () => (await console.ShowDatabasesAsync(Token)).Any(database => database.Paused));
         await bouncer.WaitForLogAsync("PAUSE command issued");
 
         relay.Cut();
@@ -476,7 +489,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var relay = new Relay(bouncer.Port);
-        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
+        await using var console = new PgBouncerConsole(
+            new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
         for (var i = 0; i < 5; i++)
         {
             await PauseAsync(console);
@@ -530,7 +544,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         Assert.All(await console.ShowDatabasesAsync(Token), database => Assert.False(database.Paused));
 
         await bouncer.CommandAsync("DISABLE", Quoted);
-        Assert.Equal([Quoted], (await console.ShowDatabasesAsync(Token)).Where(database => database.Disabled).Select(database => database.Name));
+        Assert.Equal(
+            [Quoted], (await console.ShowDatabasesAsync(Token)).Where(database => database.Disabled).Select(database => database.Name));
         await client.CloseAsync();
         await postgres.ExecuteAsync($"DROP DATABASE \"{Quoted.Replace("\"", "\"\"", StringComparison.Ordinal)}\" WITH (FORCE)");
     }
@@ -559,7 +574,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         {
             await PauseAsync(predecessor);
             await ServerProcess.WaitAsync(
-                "the idle database to vanish", async () => (await predecessor.ShowDatabasesAsync(Token)).All(database => database.IsConsole));
+                "the idle database to vanish",
+                async () => (await predecessor.ShowDatabasesAsync(Token)).All(database => database.IsConsole));
         }
 
         await using var successor = bouncer.Console();
@@ -641,7 +657,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await using var client = await bouncer.OpenClientAsync();
         await SelectAsync(client);
         await PauseAsync(console);
-        await bouncer.WriteConfigAsync($"app = host=127.0.0.2 port={postgres.Port} dbname=postgres\nlater = host=127.0.0.2 port={postgres.Port} dbname=postgres");
+        await bouncer.WriteConfigAsync(
+            $"app = host=127.0.0.2 port={postgres.Port} dbname=postgres\nlater = host=127.0.0.2 port={postgres.Port} dbname=postgres");
         await console.ReloadAsync(Token);
 
         var waiting = AddressAsync(client);

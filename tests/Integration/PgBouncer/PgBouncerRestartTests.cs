@@ -9,7 +9,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;
 
-/// <summary>What a real PgBouncer hands over to another process, what it does not, and that the old one goes on when the other does not come to it.</summary>
+/// <summary>
+/// What a real PgBouncer hands over to another process, what it does not, and that the old one goes on when the other does not come to it.
+/// </summary>
 [Collection(PgBouncerGroup.Name)]
 public sealed class PgBouncerRestartTests
 {
@@ -30,7 +32,9 @@ public sealed class PgBouncerRestartTests
     public async Task Ten_restarts_in_a_row_are_not_noticed_by_clients_at_work_in_a_transaction_in_a_session_or_connecting()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(
-            _postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres\nsession = host=127.0.0.1 port={0} dbname=postgres pool_mode=session", more: Log);
+            _postgres,
+            databases: "app = host=127.0.0.1 port={0} dbname=postgres\nsession = host=127.0.0.1 port={0} dbname=postgres pool_mode=session",
+            more: Log);
         var restart = RestartOf(bouncer);
         await using var inTransaction = await bouncer.OpenClientAsync();
         await using var transaction = await inTransaction.BeginTransactionAsync(Token);
@@ -52,7 +56,9 @@ public sealed class PgBouncerRestartTests
 
             Assert.Equal((old, bouncer.Pid), (result.OldPid, result.NewPid));
             Assert.NotEqual(old, result.NewPid);
-            Assert.Equal(("/usr/sbin/pgbouncer", PgBouncerServer.Version, PgBouncerServer.Version, 0), (result.Program, result.OldVersion, result.NewVersion, result.Dropped));
+            Assert.Equal(
+                ("/usr/sbin/pgbouncer", PgBouncerServer.Version, PgBouncerServer.Version, 0),
+                (result.Program, result.OldVersion, result.NewVersion, result.Dropped));
             Assert.Empty(result.Changes);
             Assert.InRange(result.ClientsKept, 2, result.Clients);
             Assert.InRange(result.ServersKept, 2, result.Servers);
@@ -144,7 +150,8 @@ public sealed class PgBouncerRestartTests
         await AskAsync(client, "SELECT 'served'");
 
         File.Delete(program);
-        Assert.Equal(Reason.MissingProgram, (await Assert.ThrowsAsync<PgClusterException>(() => RestartOf(bouncer).PlanAsync(false, Token))).Reason);
+        Assert.Equal(
+            Reason.MissingProgram, (await Assert.ThrowsAsync<PgClusterException>(() => RestartOf(bouncer).PlanAsync(false, Token))).Reason);
         await AskAsync(client, "SELECT 'served'");
     }
 
@@ -181,7 +188,8 @@ public sealed class PgBouncerRestartTests
             var result = await RestartOf(bouncer, socket: true).RunAsync(mayDrop: false);
             Assert.Equal((old, bouncer.Pid, 1), (result.OldPid, result.NewPid, result.ClientsKept));
             Assert.NotEqual(old, result.NewPid);
-            Assert.Equal($"{result.NewPid}", (await File.ReadAllTextAsync(Path.Combine(bouncer.DirectoryPath, "pgbouncer.pid"), Token)).Trim());
+            Assert.Equal(
+                $"{result.NewPid}", (await File.ReadAllTextAsync(Path.Combine(bouncer.DirectoryPath, "pgbouncer.pid"), Token)).Trim());
         }
 
         await AskAsync(client, "SELECT 'served'");
@@ -230,7 +238,9 @@ public sealed class PgBouncerRestartTests
         await transaction.CommitAsync(Token);
     }
 
-    /// <summary>A client that is half way through its login keeps PgBouncer from handing over; after suspend_timeout it would drop it.</summary>
+    /// <summary>
+    /// A client that is half way through its login keeps PgBouncer from handing over; after suspend_timeout it would drop it.
+    /// </summary>
     [Fact]
     [Trait("Run", "all")]
     public async Task Takeover_that_would_cost_a_client_its_connection_is_taken_back_in_time()
@@ -245,7 +255,8 @@ public sealed class PgBouncerRestartTests
         await Poll.UntilAsync("it is on its way in", async () =>
         {
             var lists = await console.QueryAsync("SHOW LISTS", Token);
-            return Enumerable.Range(0, lists.RowCount).Any(row => lists.Text(row, "list") == "login_clients" && lists.Number(row, "items") == 1);
+            return Enumerable.Range(0, lists.RowCount)
+                .Any(row => lists.Text(row, "list") == "login_clients" && lists.Number(row, "items") == 1);
         });
         var old = bouncer.Pid;
         var running = RestartOf(bouncer).RunAsync(mayDrop: false);
@@ -265,7 +276,8 @@ public sealed class PgBouncerRestartTests
     [Fact]
     public async Task While_clients_wait_for_a_server_nothing_is_begun()
     {
-        await using var bouncer = await PgBouncerServer.StartAsync(_postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres pool_size=1", more: Log);
+        await using var bouncer = await PgBouncerServer.StartAsync(
+            _postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres pool_size=1", more: Log);
         await using var holder = await bouncer.OpenClientAsync();
         await using var transaction = await holder.BeginTransactionAsync(Token);
         await AskAsync(holder, "SELECT 'held'");
@@ -287,15 +299,22 @@ public sealed class PgBouncerRestartTests
     public async Task Clients_under_tls_are_counted_kept_from_harm_and_dropped_when_that_is_asked_for()
     {
         using var certificates = new TestCertificates(IPAddress.Loopback);
-        await using var bouncer = await PgBouncerServer.StartAsync(_postgres, more: Log + "client_tls_sslmode = allow\nclient_tls_cert_file = {0}/server.crt\nclient_tls_key_file = {0}/server.key\n", before: async directory =>
-        {
-            await File.WriteAllTextAsync(Path.Combine(directory, "server.crt"), await File.ReadAllTextAsync(certificates.Server.CertFile!, Token), Token);
-            await File.WriteAllTextAsync(Path.Combine(directory, "server.key"), await File.ReadAllTextAsync(certificates.Server.KeyFile!, Token), Token);
-        });
-        await using var plain = new NpgsqlConnection(PostgresInstance.ConnectionString(bouncer.Port, "app") + ";SSL Mode=Disable;Password=" + PgBouncerServer.Password);
+        await using var bouncer = await PgBouncerServer.StartAsync(
+            _postgres,
+            more: Log + "client_tls_sslmode = allow\nclient_tls_cert_file = {0}/server.crt\nclient_tls_key_file = {0}/server.key\n",
+            before: async directory =>
+            {
+                await File.WriteAllTextAsync(
+                    Path.Combine(directory, "server.crt"), await File.ReadAllTextAsync(certificates.Server.CertFile!, Token), Token);
+                await File.WriteAllTextAsync(
+                    Path.Combine(directory, "server.key"), await File.ReadAllTextAsync(certificates.Server.KeyFile!, Token), Token);
+            });
+        await using var plain = new NpgsqlConnection(
+            PostgresInstance.ConnectionString(bouncer.Port, "app") + ";SSL Mode=Disable;Password=" + PgBouncerServer.Password);
         await plain.OpenAsync(Token);
         await AskAsync(plain, "SELECT 'served'");
-        await using var secret = new NpgsqlConnection(PostgresInstance.ConnectionString(bouncer.Port, "app") + ";SSL Mode=Require;Password=" + PgBouncerServer.Password);
+        await using var secret = new NpgsqlConnection(
+            PostgresInstance.ConnectionString(bouncer.Port, "app") + ";SSL Mode=Require;Password=" + PgBouncerServer.Password);
         await secret.OpenAsync(Token);
         await AskAsync(secret, "SELECT 'served'");
 
@@ -309,13 +328,18 @@ public sealed class PgBouncerRestartTests
     }
 
     private static PgBouncerRestart RestartOf(PgBouncerServer bouncer, bool socket = false) =>
-        new("demo", "app", socket ? bouncer.Socket : bouncer.Tcp, PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
+        new(
+            "demo", "app", socket ? bouncer.Socket : bouncer.Tcp, PgBouncerServer.Admin, () => PgBouncerServer.Password,
+            TimeProvider.System);
 
     private static async Task AssertRefusedAsync(PgBouncerServer bouncer, Reason reason, string word)
     {
         foreach (var socket in new[] { true, false })
         {
-            foreach (var refused in new[] { () => RestartOf(bouncer, socket).PlanAsync(false, Token), () => RestartOf(bouncer, socket).RunAsync(false) })
+            foreach (var refused in new[]
+            {
+                () => RestartOf(bouncer, socket).PlanAsync(false, Token), () => RestartOf(bouncer, socket).RunAsync(false)
+            })
             {
                 var error = await Assert.ThrowsAsync<PgClusterException>(refused);
                 Assert.Equal(reason, error.Reason);

@@ -25,7 +25,8 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         Assert.Contains("host=db.prod", await File.ReadAllTextAsync(bouncer.ConfigFile, Token), StringComparison.Ordinal);
 
         File.Delete(bouncer.TemplateFile);
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => template.WriteAsync(new PoolerTarget(new PrimaryAddress("db.prod", 5432)), Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => template.WriteAsync(new PoolerTarget(new PrimaryAddress("db.prod", 5432)), Token));
         Assert.Equal(Reason.InvalidConfiguration, error.Reason);
         Assert.Contains("failed to read", error.Message, StringComparison.Ordinal);
         Assert.Contains("template", error.Message, StringComparison.Ordinal);
@@ -126,7 +127,8 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         await console.PauseAsync(Token);
         await using var keeper = new PauseLeases("pool1", console, TimeProvider.System, NullLogger<PauseLeases>.Instance);
         var probe = new PoolerProbe(
-            new PoolerIdentity("demo", "pool1", "127.0.0.1", bouncer.Port, null, "127.0.0.1:1"), console, keeper, TimeSpan.FromSeconds(20), TimeProvider.System);
+            new PoolerIdentity("demo", "pool1", "127.0.0.1", bouncer.Port, null, "127.0.0.1:1"), console, keeper, TimeSpan.FromSeconds(20),
+            TimeProvider.System);
         Assert.Equal(PoolerState.Paused, (await probe.ProbeAsync(Token)).State);
 
         await keeper.RecoverAsync(Token);
@@ -136,7 +138,8 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         await using var client = new NpgsqlConnection(PostgresInstance.ConnectionString(bouncer.Port, "app"));
         await client.OpenAsync(Token);
         Assert.Equal("127.0.0.1", await AddressAsync(client));
-        await ServerProcess.WaitAsync("the keeper to know", async () => (await probe.ProbeAsync(Token)) is { State: PoolerState.Active, Lease: null });
+        await ServerProcess.WaitAsync(
+            "the keeper to know", async () => (await probe.ProbeAsync(Token)) is { State: PoolerState.Active, Lease: null });
     }
 
     private static async Task<PoolerTemplate> TemplateAsync(PgBouncerServer bouncer, string text)

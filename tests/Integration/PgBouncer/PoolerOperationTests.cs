@@ -29,9 +29,14 @@ public sealed class PoolerOperationTests(ClusterLab lab)
         var checks = await lab.Cluster.CheckAsync(Token);
 
         Assert.Equal(
-            ["Failed QueryWaitTimeout pooler app", "Warning QueryTimeout pooler pg02", "Warning ServerLoginRetry pooler app", "Warning TcpUserTimeout pooler pg02"],
-            checks.Where(c => Settings.Contains(c.Name) && c.Status != CheckStatus.Passed).Select(c => $"{c.Status} {c.Name} {c.Evidence.Split(':')[0]}"));
-        Assert.Contains("have waited 3 s (query_wait_timeout)", checks.Single(c => c.Name == "QueryWaitTimeout").Evidence, StringComparison.Ordinal);
+            [
+                "Failed QueryWaitTimeout pooler app", "Warning QueryTimeout pooler pg02", "Warning ServerLoginRetry pooler app",
+                "Warning TcpUserTimeout pooler pg02"
+            ],
+            checks.Where(c => Settings.Contains(c.Name) && c.Status != CheckStatus.Passed)
+                .Select(c => $"{c.Status} {c.Name} {c.Evidence.Split(':')[0]}"));
+        Assert.Contains(
+            "have waited 3 s (query_wait_timeout)", checks.Single(c => c.Name == "QueryWaitTimeout").Evidence, StringComparison.Ordinal);
 
         // As their files have them: other classes go on with these poolers.
         await SetAsync("app", "query_wait_timeout", 120);
@@ -69,11 +74,14 @@ public sealed class PoolerOperationTests(ClusterLab lab)
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         string[] poolers = [.. lab.Config.Poolers.Select(p => p.Name).Order(StringComparer.Ordinal)];
-        await Poll.UntilAsync("every pooler was told of twice", () => Of(ClusterEventKind.PoolerPaused).Length >= poolers.Length && Of(ClusterEventKind.PoolerResumed).Length >= poolers.Length);
+        await Poll.UntilAsync("every pooler was told of twice", () =>
+            Of(ClusterEventKind.PoolerPaused).Length >= poolers.Length && Of(ClusterEventKind.PoolerResumed).Length >= poolers.Length);
         Assert.Equal(poolers, Of(ClusterEventKind.PoolerPaused).Select(e => e.Pooler).Order(StringComparer.Ordinal));
         Assert.Equal(poolers, Of(ClusterEventKind.PoolerResumed).Select(e => e.Pooler).Order(StringComparer.Ordinal));
         Assert.All(Of(ClusterEventKind.PoolerPaused), e => Assert.Contains("me@here", e.Actor, StringComparison.Ordinal));
-        Assert.All(Of(ClusterEventKind.PoolerResumed), e => Assert.InRange(e.DurationSeconds!.Value, 0.001, lab.Config.Failover.PauseExpiry.TotalSeconds));
+        Assert.All(
+            Of(ClusterEventKind.PoolerResumed),
+            e => Assert.InRange(e.DurationSeconds!.Value, 0.001, lab.Config.Failover.PauseExpiry.TotalSeconds));
         Assert.All(await lab.Cluster.GetPoolersAsync(Token), p => Assert.NotNull(p.LastPause?.Until));
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
@@ -125,7 +133,8 @@ public sealed class PoolerOperationTests(ClusterLab lab)
 
         async Task PauseAndResumeAsync()
         {
-            var lease = await keeper.PauseAsync(Guid.NewGuid().ToString("n"), "test", TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(20), Token);
+            var lease = await keeper.PauseAsync(
+                Guid.NewGuid().ToString("n"), "test", TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(20), Token);
             await keeper.ResumeAsync(lease.Id, Token);
         }
     }
@@ -146,7 +155,9 @@ public sealed class PoolerOperationTests(ClusterLab lab)
     private async Task SetAsync(string pooler, string setting, double value)
     {
         var config = lab.Config.Poolers.Single(p => p.Name == pooler);
-        await using var connection = await WireConnection.OpenAsync(new PgBouncerAddress(config.SocketDirectory, config.Port), config.User, SecretFile.ReadOrEmpty(config.PasswordFile), "pgbouncer", Token);
+        await using var connection = await WireConnection.OpenAsync(
+            new PgBouncerAddress(config.SocketDirectory, config.Port), config.User, SecretFile.ReadOrEmpty(config.PasswordFile),
+            "pgbouncer", Token);
         var answers = await connection.QueryAllAsync([string.Create(CultureInfo.InvariantCulture, $"SET {setting} = '{value}'")], Token);
         answers[0].ThrowIfError();
     }

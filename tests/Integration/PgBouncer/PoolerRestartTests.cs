@@ -102,7 +102,8 @@ public sealed class PoolerRestartTests(ClusterLab lab)
         await File.AppendAllTextAsync(file, "no_such_setting = 1\n", Token);
         var old = await PidOfAsync("app");
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(async () => await lab.Cluster.RestartPoolerAsync(await PoolerAsync("app"), mayDrop: false, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            async () => await lab.Cluster.RestartPoolerAsync(await PoolerAsync("app"), mayDrop: false, Token));
 
         await File.WriteAllTextAsync(file, config, Token);
         Assert.Equal(Reason.RolledBack, error.Reason);
@@ -123,7 +124,11 @@ public sealed class PoolerRestartTests(ClusterLab lab)
         Assert.True(command.ExitCode == 0, said + await command.StandardError.ReadToEndAsync(Token));
         var now = await PidOfAsync("pg01");
         Assert.NotEqual(old, now);
-        Assert.StartsWith(string.Create(CultureInfo.InvariantCulture, $"pg01: process {old} ({PgBouncerServer.Version}) is process {now} ({PgBouncerServer.Version}) now, with "), said, StringComparison.Ordinal);
+        Assert.StartsWith(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"pg01: process {old} ({PgBouncerServer.Version}) is process {now} ({PgBouncerServer.Version}) now, with "),
+            said, StringComparison.Ordinal);
     }
 
     private async Task<PoolerInfo> PoolerAsync(string name) => (await lab.Cluster.GetPoolersAsync(Token)).Single(p => p.Name == name);

@@ -10,7 +10,10 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;
 
-/// <summary>What holds for a real PgBouncer and stands in no list of its databases: a pause by hand, an end that waits, other processes on its port, TLS, replication.</summary>
+/// <summary>
+/// What holds for a real PgBouncer and stands in no list of its databases: a pause by hand, an end that waits, other processes on its port,
+/// TLS, replication.
+/// </summary>
 [Collection(PgBouncerGroup.Name)]
 public sealed class PoolerStateTests(PostgresInstance postgres)
 {
@@ -66,7 +69,8 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
         string[] files = [certificates.Server.CertFile!, certificates.Server.KeyFile!, certificates.CaFile];
         await using var bouncer = await PgBouncerServer.StartAsync(
             postgres,
-            more: $"client_tls_sslmode = {mode}\nclient_tls_cert_file = {{0}}/0.pem\nclient_tls_key_file = {{0}}/1.pem\nclient_tls_ca_file = {{0}}/2.pem",
+            more: $"client_tls_sslmode = {mode}\nclient_tls_cert_file = {{0}}/0.pem\nclient_tls_key_file = {{0}}/1.pem\n"
+                + $"client_tls_ca_file = {{0}}/2.pem",
             before: directory =>
             {
                 for (var i = 0; i < files.Length; i++)
@@ -124,7 +128,8 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
         PgBouncerServer.Needs(23, "takes no replication connections");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
-        await using var consumer = new LogicalReplicationConnection($"Host={PostgresInstance.FirstHost};Port={bouncer.Port};Username=postgres;Password={PgBouncerServer.Password};Database=app");
+        await using var consumer = new LogicalReplicationConnection(
+            $"Host={PostgresInstance.FirstHost};Port={bouncer.Port};Username=postgres;Password={PgBouncerServer.Password};Database=app");
         await consumer.Open(Token);
         await consumer.IdentifySystem(Token);
 
@@ -156,7 +161,8 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
         await using var sleep = new NpgsqlCommand("SELECT pg_sleep(60)", client);
         var asleep = sleep.ExecuteNonQueryAsync(Token);
         IReadOnlyList<PoolerServer> strays = [];
-        await Poll.UntilAsync("it is asleep", async () => (strays = [.. (await console.ShowServersAsync(Token)).Where(s => s is { InUse: true, Client.Length: > 0 })]).Count == 1);
+        await Poll.UntilAsync("it is asleep", async () =>
+            (strays = [.. (await console.ShowServersAsync(Token)).Where(s => s is { InUse: true, Client.Length: > 0 })]).Count == 1);
 
         Assert.Empty(await console.KillClientsAsync(strays, Token));
 
@@ -169,7 +175,8 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     public async Task Database_with_the_longest_name_that_there_is_can_be_commanded()
     {
         var name = "d" + new string('x', 62);
-        await using var bouncer = await PgBouncerServer.StartAsync(postgres, databases: name + " = host=127.0.0.1 port={0} dbname=postgres");
+        await using var bouncer = await PgBouncerServer.StartAsync(
+            postgres, databases: name + " = host=127.0.0.1 port={0} dbname=postgres");
         await using var console = bouncer.Console();
 
         await bouncer.CommandAsync("DISABLE", name);

@@ -28,7 +28,9 @@ public sealed class RollingRestartTests(PostgresInstance postgres)
 
         var rolling = await restart.BeginRollingAsync();
 
-        Assert.Equal(Reason.StepTimeout, (await Assert.ThrowsAsync<PgClusterException>(() => restart.WaitAsync(rolling, TimeSpan.Zero, mayDrop: false, Token))).Reason);
+        Assert.Equal(
+            Reason.StepTimeout,
+            (await Assert.ThrowsAsync<PgClusterException>(() => restart.WaitAsync(rolling, TimeSpan.Zero, mayDrop: false, Token))).Reason);
         Assert.Same(rolling, await restart.BeginRollingAsync());
         await Assert.ThrowsAsync<PgClusterException>(() => RestartOf(other).PlanAsync(mayDrop, Token));
         await using var newcomer = await bouncer.OpenClientAsync();
@@ -52,19 +54,24 @@ public sealed class RollingRestartTests(PostgresInstance postgres)
         PgBouncerServer.Needs(26, "hands its connections to a new process");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, more: Shared);
         var restart = RestartOf(bouncer);
-        Assert.Contains("so_reuseport", (await Assert.ThrowsAsync<PgClusterException>(() => restart.PlanAsync(mayDrop: true, Token))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "so_reuseport", (await Assert.ThrowsAsync<PgClusterException>(() => restart.PlanAsync(mayDrop: true, Token))).Message,
+            StringComparison.Ordinal);
 
         await using (await PgBouncerServer.StartAsync(postgres, more: Shared, port: bouncer.Port))
         {
             await File.AppendAllTextAsync(bouncer.ConfigFile, "pool_mdoe = session\n", Token);
-            Assert.Contains("cannot read its configuration", (await Assert.ThrowsAsync<PgClusterException>(restart.BeginRollingAsync)).Message, StringComparison.Ordinal);
+            Assert.Contains(
+                "cannot read its configuration", (await Assert.ThrowsAsync<PgClusterException>(restart.BeginRollingAsync)).Message,
+                StringComparison.Ordinal);
         }
 
         await using var client = await bouncer.OpenClientAsync();
         await AnswersAsync(client);
     }
 
-    private static PgBouncerRestart RestartOf(PgBouncerServer bouncer) => new("demo", "pool1", bouncer.Socket, PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
+    private static PgBouncerRestart RestartOf(PgBouncerServer bouncer) =>
+        new("demo", "pool1", bouncer.Socket, PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
 
     private static async Task AnswersAsync(NpgsqlConnection client)
     {

@@ -4,7 +4,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Playground;
 
-/// <summary>Hosts made of namespaces: what they share and what not, how they are cut off, frozen and switched off, and that nothing of them stays.</summary>
+/// <summary>
+/// Hosts made of namespaces: what they share and what not, how they are cut off, frozen and switched off, and that nothing of them stays.
+/// </summary>
 public sealed class HostNetworkTests : IAsyncLifetime
 {
     private readonly string _base = Directory.CreateTempSubdirectory("pgc-hosts-").FullName;
@@ -38,7 +40,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
     public async Task Only_root_may_make_them()
     {
         Assert.SkipWhen(OsAccount.IsRoot, "this is root");
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => HostNetwork.CreateAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => HostNetwork.CreateAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token));
         Assert.Equal(Reason.AccessDenied, error.Reason);
     }
 
@@ -49,7 +52,9 @@ public sealed class HostNetworkTests : IAsyncLifetime
         var mine = Directory.CreateDirectory(Path.Combine(_base, "mine")).FullName;
         var one = await Network.AddAsync(new HostOptions("one") { PrivateDirectories = [mine] }, Token);
         var two = await Network.AddAsync(new HostOptions("two") { PrivateDirectories = [mine] }, Token);
-        Assert.Equal("one two", $"{await ShellAsync(one, "cat /proc/sys/kernel/hostname")} {await ShellAsync(two, "cat /proc/sys/kernel/hostname")}");
+        Assert.Equal(
+            "one two",
+            $"{await ShellAsync(one, "cat /proc/sys/kernel/hostname")} {await ShellAsync(two, "cat /proc/sys/kernel/hostname")}");
 
         await ShellAsync(one, "for d in /run /dev/shm \"$1\"; do echo secret >$d/own; done", mine);
         Assert.Equal("none", await ShellAsync(two, "cat /run/own /dev/shm/own \"$1\"/own 2>/dev/null || echo none", mine));
@@ -70,11 +75,13 @@ public sealed class HostNetworkTests : IAsyncLifetime
         SkipUnlessRoot();
         var host = await Network.AddAsync(new HostOptions("one"), Token);
         await host.StartAsync(new ProgramCommand("/bin/sh", ["-c", "sleep 0.1 & sleep 0.2 & exec sleep 1000"]), Log(host), Token);
-        var parent = await host.StartAsync(new ProgramCommand("/bin/sh", ["-c", "(echo begun; sleep 0.2; echo over) & sleep 1000"]), Log(host), Token);
+        var parent = await host.StartAsync(
+            new ProgramCommand("/bin/sh", ["-c", "(echo begun; sleep 0.2; echo over) & sleep 1000"]), Log(host), Token);
         await Poll.UntilAsync("the child runs", () => File.ReadAllText(Log(host)).Contains("begun", StringComparison.Ordinal));
         parent.Signal(UnixSignal.Kill);
         await Poll.UntilAsync("the orphan has ended", () => File.ReadAllText(Log(host)).Contains("over", StringComparison.Ordinal));
-        await Poll.UntilAsync("no orphan is a zombie", async () => await ShellAsync(host, "ps -e -o ppid=,stat= | awk '$1 == 1 && $2 ~ /Z/' | wc -l") == "0");
+        await Poll.UntilAsync(
+            "no orphan is a zombie", async () => await ShellAsync(host, "ps -e -o ppid=,stat= | awk '$1 == 1 && $2 ~ /Z/' | wc -l") == "0");
 
         var error = await Assert.ThrowsAsync<PgClusterException>(async () =>
         {
@@ -91,7 +98,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
     {
         SkipUnlessRoot();
         var (one, two, three) = (
-            await Network.AddAsync(new HostOptions("one"), Token), await Network.AddAsync(new HostOptions("two"), Token), await Network.AddAsync(new HostOptions("three"), Token));
+            await Network.AddAsync(new HostOptions("one"), Token), await Network.AddAsync(new HostOptions("two"), Token),
+            await Network.AddAsync(new HostOptions("three"), Token));
         await AssertHeardAsync([(one, two), (two, one), (one, three), (three, two)], []);
 
         await Network.CutOneWayAsync(one, two);
@@ -119,7 +127,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
         var host = await Network.AddAsync(new HostOptions("one"), Token);
         var other = await Network.AddAsync(new HostOptions("two"), Token);
         var ticks = Path.Combine(host.Disk, "ticks");
-        var ticker = await host.StartAsync(new ProgramCommand("/bin/sh", ["-c", "while :; do echo >>\"$1\"; sleep 0.01; done", "ticker", ticks]), Log(host), Token);
+        var ticker = await host.StartAsync(
+            new ProgramCommand("/bin/sh", ["-c", "while :; do echo >>\"$1\"; sleep 0.01; done", "ticker", ticks]), Log(host), Token);
         await other.StartAsync(new ProgramCommand("sleep", ["1000"]), Log(other), Token);
         await Poll.UntilAsync("it ticks", () => Ticks(ticker) > 3);
 
@@ -135,7 +144,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
         await Poll.UntilAsync("it ticks again", () => Ticks(ticker) > before + 3);
 
         // The disk is not mounted where the test runs.
-        long Ticks(ProcessIdentity inside) => File.Exists($"/proc/{inside.Pid}/root{ticks}") ? new FileInfo($"/proc/{inside.Pid}/root{ticks}").Length : 0;
+        long Ticks(ProcessIdentity inside) =>
+            File.Exists($"/proc/{inside.Pid}/root{ticks}") ? new FileInfo($"/proc/{inside.Pid}/root{ticks}").Length : 0;
     }
 
     [Fact]
@@ -147,7 +157,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
         var other = await Network.AddAsync(new HostOptions("two"), Token);
         var sleeper = await host.StartAsync(new ProgramCommand("sleep", ["1000"]), Log(host), Token);
         var written = Path.Combine(host.Disk, "written");
-        await host.RunAsync(new ProgramCommand("/bin/sh", ["-c", "echo kept >\"$1\"", "sh", written]) { Account = OsAccount.Find("nobody") }, Token);
+        await host.RunAsync(
+            new ProgramCommand("/bin/sh", ["-c", "echo kept >\"$1\"", "sh", written]) { Account = OsAccount.Find("nobody") }, Token);
         await ShellAsync(host, "echo lost >/run/lost");
 
         await host.PowerOffAsync(Token);
@@ -167,7 +178,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
     {
         SkipUnlessRoot();
         var host = await Network.AddAsync(new HostOptions("one") { DiskMegabytes = 16 }, Token);
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => ShellAsync(host, "head -c 20000000 /dev/zero >\"$1\"/filler", host.Disk));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => ShellAsync(host, "head -c 20000000 /dev/zero >\"$1\"/filler", host.Disk));
         Assert.Contains("space", error.Message, StringComparison.OrdinalIgnoreCase);
     }
 
@@ -198,7 +210,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
         var abandoned = await HostNetwork.CreateAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token);
         var host = await abandoned.AddAsync(new HostOptions("one"), Token);
         var left = await host.StartAsync(new ProgramCommand("sleep", ["1000"]), Log(host), Token);
-        var kept = await HostNetwork.CreateAsync(new HostNetworkOptions { BaseDirectory = _base, OutlivesMaker = true }, TimeProvider.System, Token);
+        var kept = await HostNetwork.CreateAsync(
+            new HostNetworkOptions { BaseDirectory = _base, OutlivesMaker = true }, TimeProvider.System, Token);
         await host.FreezeAsync(Token);
         var owner = HostNetworkState.HostProcess.Of("owner", new ProcessIdentity(Environment.ProcessId, 1));
         foreach (var set in new[] { abandoned, kept })
@@ -207,7 +220,9 @@ public sealed class HostNetworkTests : IAsyncLifetime
             (state.Owner is null ? state : state with { Owner = owner }).Save(set.Root);
         }
 
-        Assert.Equal([abandoned.Name], await HostNetwork.RemoveAbandonedAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token));
+        Assert.Equal(
+            [abandoned.Name],
+            await HostNetwork.RemoveAbandonedAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token));
         AssertGone(abandoned);
         Assert.False(left.IsRunning);
         Assert.True(kept.Hub.IsRunning);
@@ -228,7 +243,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
         Assert.Equal(set.Root, HostNetwork.Open(set.Root, TimeProvider.System).Root);
         await set.RemoveAsync(Token);
         AssertGone(set);
-        Assert.Equal(Reason.PlaygroundNotFound, Assert.Throws<PgClusterException>(() => HostNetwork.Open(set.Root, TimeProvider.System)).Reason);
+        Assert.Equal(
+            Reason.PlaygroundNotFound, Assert.Throws<PgClusterException>(() => HostNetwork.Open(set.Root, TimeProvider.System)).Reason);
     }
 
     private static void SkipUnlessRoot() => Assert.SkipUnless(OsAccount.IsRoot, "namespaces and network interfaces are made by root only");
@@ -255,7 +271,8 @@ public sealed class HostNetworkTests : IAsyncLifetime
             await host.StartAsync(
                 new ProgramCommand("perl", [
                     "-MIO::Socket::INET", "-e",
-                    "$| = 1; $s = IO::Socket::INET->new(LocalPort => 9, Proto => 'udp', ReuseAddr => 1) or die; print \"up $ARGV[0]\\n\"; while ($s->recv($m, 100)) { print \"$m\\n\"; exit if $m eq 'end' }",
+                    "$| = 1; $s = IO::Socket::INET->new(LocalPort => 9, Proto => 'udp', ReuseAddr => 1) or die; print \"up $ARGV[0]\\n\"; "
+                        + "while ($s->recv($m, 100)) { print \"$m\\n\"; exit if $m eq 'end' }",
                     round]),
                 Log(host), Token);
             await Poll.UntilAsync("it listens", () => File.ReadAllText(Log(host)).Contains($"up {round}", StringComparison.Ordinal));
@@ -277,9 +294,16 @@ public sealed class HostNetworkTests : IAsyncLifetime
             await SayAsync(host, host, "end");
         }
 
-        bool Heard(NamespaceHost from, NamespaceHost to) => File.ReadAllText(Log(to)).Contains($"{round} {from.Name}\n", StringComparison.Ordinal);
+        bool Heard(NamespaceHost from, NamespaceHost to) =>
+            File.ReadAllText(Log(to)).Contains($"{round} {from.Name}\n", StringComparison.Ordinal);
     }
 
     private static Task<string> SayAsync(NamespaceHost from, NamespaceHost to, string what) => from.RunAsync(
-        new ProgramCommand("perl", ["-MIO::Socket::INET", "-e", "IO::Socket::INET->new(PeerAddr => $ARGV[0], PeerPort => 9, Proto => 'udp')->send($ARGV[1])", to.Address, what]), Token);
+        new ProgramCommand(
+            "perl",
+            [
+                "-MIO::Socket::INET", "-e", "IO::Socket::INET->new(PeerAddr => $ARGV[0], PeerPort => 9, Proto => 'udp')->send($ARGV[1])",
+                to.Address, what
+            ]),
+        Token);
 }

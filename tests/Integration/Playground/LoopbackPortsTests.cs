@@ -12,7 +12,8 @@ public sealed class LoopbackPortsTests
     {
         using var first = new LoopbackPorts();
         using var second = new LoopbackPorts();
-        var taken = await Task.WhenAll(new[] { first, second }.Select(ports => Task.Run(() => Enumerable.Range(0, 200).Select(_ => ports.Take()).ToList())));
+        var taken = await Task.WhenAll(
+            new[] { first, second }.Select(ports => Task.Run(() => Enumerable.Range(0, 200).Select(_ => ports.Take()).ToList())));
         Assert.Equal(400, taken.SelectMany(port => port).Distinct().Count());
         foreach (var port in taken[0])
         {

@@ -6,7 +6,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Playground;
 
-/// <summary>A base directory for a class of tests, with one template as a user has it, and proof that nothing of a playground is left.</summary>
+/// <summary>
+/// A base directory for a class of tests, with one template as a user has it, and proof that nothing of a playground is left.
+/// </summary>
 public sealed class PlaygroundLab : IAsyncDisposable
 {
     // A postmaster that was killed elsewhere leaves a segment that names its pid, and that number may come round again.
@@ -29,8 +31,11 @@ public sealed class PlaygroundLab : IAsyncDisposable
     internal List<string> Names { get; } = [];
 
     internal PlaygroundManager Manager(
-        Func<PlaygroundOptions, IPlaygroundLauncher>? makeLauncher = null, Func<PlaygroundPrograms>? findPrograms = null, TimeProvider? time = null) =>
-        new(Base, time ?? TimeProvider.System, makeLauncher ?? (_ => new DirectLauncher()), findPrograms ?? (() => PlaygroundPrograms.Find()));
+        Func<PlaygroundOptions, IPlaygroundLauncher>? makeLauncher = null, Func<PlaygroundPrograms>? findPrograms = null,
+        TimeProvider? time = null) =>
+        new(
+            Base, time ?? TimeProvider.System, makeLauncher ?? (_ => new DirectLauncher()),
+            findPrograms ?? (() => PlaygroundPrograms.Find()));
 
     internal string NewName()
     {
@@ -56,9 +61,11 @@ public sealed class PlaygroundLab : IAsyncDisposable
         {
             var commandLine = Read(pid, "cmdline");
             Assert.False(commandLine.Contains(root + "/", StringComparison.Ordinal), $"{pid} runs: {commandLine.Replace('\0', ' ')}");
-            Assert.False(Read(pid, "environ").Contains("=" + root + "\0", StringComparison.Ordinal), $"{pid} has {root} in its environment");
             Assert.False(
-                ProcessStat.ReadWorkingDirectory(pid)?.StartsWith(root, StringComparison.Ordinal) == true, $"{pid} works in {root}: {commandLine}");
+                Read(pid, "environ").Contains("=" + root + "\0", StringComparison.Ordinal), $"{pid} has {root} in its environment");
+            Assert.False(
+                ProcessStat.ReadWorkingDirectory(pid)?.StartsWith(root, StringComparison.Ordinal) == true,
+                $"{pid} works in {root}: {commandLine}");
         }
 
         var numbers = pids.Select(pid => pid.ToString(CultureInfo.InvariantCulture)).ToHashSet();

@@ -25,7 +25,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         var said = new List<string>();
         var began = Stopwatch.GetTimestamp();
         var info = await _lab.Manager().CreateAsync(
-            new PlaygroundOptions { Name = name, Nodes = nodes, EtcdMembers = etcdMembers, Synchronous = synchronous }, new Progress(said), Token);
+            new PlaygroundOptions { Name = name, Nodes = nodes, EtcdMembers = etcdMembers, Synchronous = synchronous }, new Progress(said),
+            Token);
         var up = Stopwatch.GetElapsedTime(began);
 
         Assert.True(info.Running);
@@ -42,22 +43,28 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
             Assert.Equal("1", await QueryAsync(pooler.Uri, "SELECT count(*) FROM t"));
         }
 
-        var sync = await QueryAsync(info.Servers[0].Uri, "SELECT string_agg(sync_state, ',' ORDER BY application_name) FROM pg_stat_replication");
+        var sync = await QueryAsync(
+            info.Servers[0].Uri, "SELECT string_agg(sync_state, ',' ORDER BY application_name) FROM pg_stat_replication");
         Assert.Equal((nodes, synchronous) switch { (3, true) => "quorum,quorum", (2, false) => "async", _ => "" }, sync);
-        Assert.Equal("on,on", await QueryAsync(info.Servers[0].Uri, "SELECT current_setting('fsync') || ',' || current_setting('wal_log_hints')"));
+        Assert.Equal(
+            "on,on", await QueryAsync(info.Servers[0].Uri, "SELECT current_setting('fsync') || ',' || current_setting('wal_log_hints')"));
 
         // Whoever has seen the application's URI is no superuser, and nothing that would make one can be read by others.
         var password = new Uri(info.Servers[0].Uri).UserInfo.Split(':')[1];
         foreach (var uri in info.Servers.Select(server => server.Uri).Append(info.ClientUri))
         {
             var guess = new UriBuilder(info.ClientUri) { UserName = "postgres", Port = new Uri(uri).Port }.ToString();
-            Assert.Contains("authentication failed", (await Assert.ThrowsAsync<PostgresException>(() => QueryAsync(guess, "SELECT 1"))).Message, StringComparison.Ordinal);
+            Assert.Contains(
+                "authentication failed", (await Assert.ThrowsAsync<PostgresException>(() => QueryAsync(guess, "SELECT 1"))).Message,
+                StringComparison.Ordinal);
         }
 
-        var secrets = Directory.GetFiles(info.Path).Where(file => File.ReadAllText(file).Contains(password, StringComparison.Ordinal)).ToList();
+        var secrets = Directory.GetFiles(info.Path).Where(file => File.ReadAllText(file).Contains(password, StringComparison.Ordinal))
+            .ToList();
         Assert.Contains(info.PasswordFile, secrets);
         Assert.All(
-            secrets.Concat(info.Processes.Select(process => process.LogFile)).Append(new PlaygroundPaths(info.Path).Sockets), path => Assert.False(PasswordFile.IsOpenToOthers(path), path));
+            secrets.Concat(info.Processes.Select(process => process.LogFile)).Append(new PlaygroundPaths(info.Path).Sockets),
+            path => Assert.False(PasswordFile.IsOpenToOthers(path), path));
 
         // Another process, later.
         var again = await _lab.Manager().GetAsync(name, Token);
@@ -68,7 +75,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         await _lab.Manager().RemoveAsync(name, null, Token);
         TestContext.Current.TestOutputHelper!.WriteLine(string.Join('\n', said));
         TestContext.Current.TestOutputHelper!.WriteLine(string.Create(
-            CultureInfo.InvariantCulture, $"{nodes} nodes: up in {up.TotalSeconds:0.00} s, gone in {Stopwatch.GetElapsedTime(began).TotalSeconds:0.00} s"));
+            CultureInfo.InvariantCulture,
+            $"{nodes} nodes: up in {up.TotalSeconds:0.00} s, gone in {Stopwatch.GetElapsedTime(began).TotalSeconds:0.00} s"));
         _lab.AssertGone(name, info.Processes.Select(process => process.Pid));
         var missing = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Manager().GetAsync(name, Token));
         Assert.Equal(Reason.PlaygroundNotFound, missing.Reason);
@@ -150,7 +158,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     public async Task The_same_name_twice_is_an_error_and_the_first_goes_on()
     {
         var info = await CreateAsync();
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Manager().CreateAsync(new PlaygroundOptions { Name = info.Name }, null, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => _lab.Manager().CreateAsync(new PlaygroundOptions { Name = info.Name }, null, Token));
         Assert.Equal(Reason.InvalidArgument, error.Reason);
         Assert.Contains("remove it first", error.Message, StringComparison.Ordinal);
         Assert.True((await _lab.Manager().GetAsync(info.Name, Token)).Running);
@@ -167,11 +176,13 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
             Then = async (run, token) =>
             {
                 pids.AddRange(run.State.Processes.Select(process => process.Pid));
-                await run.StartAsync("agent-pg01", run.Paths.Log("pg01", "agent"), "/bin/sh", ["-c", "sleep 0.2; echo the reason why; exit 3"], token);
+                await run.StartAsync(
+                    "agent-pg01", run.Paths.Log("pg01", "agent"), "/bin/sh", ["-c", "sleep 0.2; echo the reason why; exit 3"], token);
                 await run.WaitAsync(_ => Task.FromResult<string?>("what never comes"), token);
             },
         });
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
         Assert.Equal(Reason.PlaygroundFailed, error.Reason);
         Assert.Contains("agent-pg01", error.Message, StringComparison.Ordinal);
         Assert.Contains("the reason why", error.Message, StringComparison.Ordinal);
@@ -194,7 +205,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
                 await cancel.CancelAsync();
             },
         });
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, cancel.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(
+            () => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, cancel.Token));
         Assert.True(pids.Count > 4);
         _lab.AssertGone(name, pids);
     }
@@ -212,7 +224,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         var name = _lab.NewName();
         var agent = Path.Combine(_lab.Base, name + ".sh");
         await File.WriteAllTextAsync(agent, Script, Token);
-        File.SetUnixFileMode(agent, UnixFileMode.UserRead | UnixFileMode.UserExecute | UnixFileMode.GroupRead | UnixFileMode.GroupExecute | UnixFileMode.OtherRead | UnixFileMode.OtherExecute);
+        File.SetUnixFileMode(agent, UnixFileMode.UserRead | UnixFileMode.UserExecute | UnixFileMode.GroupRead | UnixFileMode.GroupExecute
+            | UnixFileMode.OtherRead | UnixFileMode.OtherExecute);
         var previous = Environment.GetEnvironmentVariable("PGHOST");
         Environment.SetEnvironmentVariable("PGHOST", "elsewhere");
         try
@@ -307,7 +320,9 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
                 // The numbers of a process that ended long ago, and whose pid this one got.
                 var identity = ProcessIdentity.Find(bystander.Id)!.Value;
                 await run.SaveAsync(
-                    state => state with { Processes = [.. state.Processes, new("old", identity.Pid, identity.StartTicks - 1, "/dev/null")] }, token);
+                    state =>
+                        state with { Processes = [.. state.Processes, new("old", identity.Pid, identity.StartTicks - 1, "/dev/null")] },
+                    token);
 
                 using var lost = await DetachedProcess.StartAsync(
                     new ProgramCommand("sleep", ["300"])
@@ -320,7 +335,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
                 throw new IOException("killed here");
             },
         });
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
         Assert.Contains("killed here", error.Message, StringComparison.Ordinal);
         _lab.AssertGone(name, []);
         Assert.Null(ProcessIdentity.Find(unwritten));
@@ -343,7 +359,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
 
             var name = _lab.NewName();
             var manager = _lab.Manager(findPrograms: () => PlaygroundPrograms.Find([empty.FullName]));
-            var error = await Assert.ThrowsAsync<PgClusterException>(() => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
+            var error = await Assert.ThrowsAsync<PgClusterException>(
+                () => manager.CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
             Assert.Equal((Reason.MissingProgram, "pgbouncer"), (error.Reason, error.Target));
             Assert.Contains("package 'pgbouncer'", error.Message, StringComparison.Ordinal);
             _lab.AssertGone(name, []);
@@ -365,7 +382,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
 
         var deep = Path.Combine(_lab.Base, new string('d', 80));
         var tooLong = await Assert.ThrowsAsync<PgClusterException>(() => new PlaygroundManager(
-            deep, TimeProvider.System, _ => new DirectLauncher(), () => PlaygroundPrograms.Find()).CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
+            deep, TimeProvider.System, _ => new DirectLauncher(), () => PlaygroundPrograms.Find())
+            .CreateAsync(new PlaygroundOptions { Name = name }, null, Token));
         Assert.Equal(Reason.InvalidArgument, tooLong.Reason);
         Assert.Contains("107", tooLong.Message, StringComparison.Ordinal);
         Assert.False(Directory.Exists(deep));

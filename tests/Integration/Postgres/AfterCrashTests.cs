@@ -25,7 +25,8 @@ public sealed class AfterCrashTests : IAsyncDisposable
         await _lab.StartAsync($"unix_socket_directories = '{_lab.Root}'", "pg01");
         var socketLock = Path.Combine(_lab.Root, string.Create(CultureInfo.InvariantCulture, $".s.PGSQL.{_lab.Options("pg01").Port}.lock"));
         using var other = await DetachedProcess.StartAsync(
-            new ProgramCommand("/bin/sleep", ["600"]) { Account = PostgresLab.Account, WorkingDirectory = "/" }, Path.Combine(_lab.Root, "sleep.log"), Token);
+            new ProgramCommand("/bin/sleep", ["600"]) { Account = PostgresLab.Account, WorkingDirectory = "/" },
+            Path.Combine(_lab.Root, "sleep.log"), Token);
         try
         {
             foreach (var text in new[] { "", new string('\0', 90), string.Create(CultureInfo.InvariantCulture, $"{other.Id}\n{Data}\n") })
@@ -53,7 +54,8 @@ public sealed class AfterCrashTests : IAsyncDisposable
     public async Task A_rejoin_keeps_the_discarded_WAL_within_the_limit_and_the_connection_options(bool clone)
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        await File.AppendAllTextAsync(Path.Combine(Data, "postgresql.conf"), "primary_conninfo = 'host=old sslmode=disable keepalives_idle=7'\n", Token);
+        await File.AppendAllTextAsync(
+            Path.Combine(Data, "postgresql.conf"), "primary_conninfo = 'host=old sslmode=disable keepalives_idle=7'\n", Token);
         var fork = await _lab.DivergeAsync();
         await _lab.QueryAsync("pg01", "SELECT pg_switch_wal(); INSERT INTO t VALUES (1); SELECT pg_switch_wal(); INSERT INTO t VALUES (2)");
         await _lab["pg01"].Process.KillAsync(Token);
@@ -62,7 +64,9 @@ public sealed class AfterCrashTests : IAsyncDisposable
         var (older, byKeepCopy) = (Earlier(".discarded-wal-20200101T000000.000Z"), Earlier(".diverged-20200101T000000Z"));
 
         var server = _lab.Reopen("pg01", options => options with { KeepWalLimit = 2 * Segment });
-        var result = clone ? await server.StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token) : await server.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token);
+        var result = clone
+            ? await server.StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token)
+            : await server.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token);
         await server.Replication.FollowAsync(_lab.Address("pg02"), Token);
         await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
 
@@ -107,7 +111,8 @@ public sealed class AfterCrashTests : IAsyncDisposable
 
         var sender = int.Parse((await _lab.QueryAsync("pg01", "SELECT pid FROM pg_stat_replication"))!, CultureInfo.InvariantCulture);
         ProcessIdentity.Find(sender)!.Value.Signal(UnixSignal.Stop);
-        Assert.False(await FastShutdown.TryAsync(_lab["pg01"], TimeSpan.FromSeconds(1), TimeProvider.System).WaitAsync(Fixtures.Poll.Budget, Token));
+        Assert.False(
+            await FastShutdown.TryAsync(_lab["pg01"], TimeSpan.FromSeconds(1), TimeProvider.System).WaitAsync(Fixtures.Poll.Budget, Token));
     }
 
     private static void Write(string path, string text) =>

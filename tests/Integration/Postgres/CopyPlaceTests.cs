@@ -98,8 +98,10 @@ public sealed class CopyPlaceTests : IAsyncDisposable
     {
         for (var (done, all) = (0, 1); done <= all; done++)
         {
-            var (data, wal) = (new CopyPlace(MakeDirectory($"data{done}"), "", stays), new CopyPlace(MakeDirectory($"wal{done}"), CopyPlace.Wal));
-            (CopyPlace Place, string Name)[] files = [(data, "global/pg_control"), (data, "base/1"), (data, "PG_VERSION"), (wal, "000000010000000000000001")];
+            var (data, wal) =
+                (new CopyPlace(MakeDirectory($"data{done}"), "", stays), new CopyPlace(MakeDirectory($"wal{done}"), CopyPlace.Wal));
+            (CopyPlace Place, string Name)[] files =
+                [(data, "global/pg_control"), (data, "base/1"), (data, "PG_VERSION"), (wal, "000000010000000000000001")];
             foreach (var (place, name) in files)
             {
                 Write(Path.Combine(place.Location, name), "old");
@@ -107,7 +109,11 @@ public sealed class CopyPlaceTests : IAsyncDisposable
             }
 
             File.CreateSymbolicLink(Path.Combine(data.Location, "server.crt"), "nowhere");
-            List<Rename> renames = [.. data.Out(stays ? Directory.CreateDirectory(data.Old).FullName : data.Old), .. wal.Out(Directory.CreateDirectory(wal.Old).FullName), .. wal.In(), .. data.In()];
+            List<Rename> renames =
+            [
+                .. data.Out(stays ? Directory.CreateDirectory(data.Old).FullName : data.Old),
+                .. wal.Out(Directory.CreateDirectory(wal.Old).FullName), .. wal.In(), .. data.In()
+            ];
             all = renames.Count;
             var swap = new CopySwap(data, null);
             swap.Announce(renames);
@@ -116,7 +122,8 @@ public sealed class CopyPlaceTests : IAsyncDisposable
 
             swap.TakeBack();
 
-            Assert.All(files, file => Assert.Equal(done == all ? "new" : "old", File.ReadAllText(Path.Combine(file.Place.Location, file.Name))));
+            Assert.All(
+                files, file => Assert.Equal(done == all ? "new" : "old", File.ReadAllText(Path.Combine(file.Place.Location, file.Name))));
             Assert.Equal(done == all ? null : "nowhere", new FileInfo(Path.Combine(data.Location, "server.crt")).LinkTarget);
         }
 
@@ -128,7 +135,9 @@ public sealed class CopyPlaceTests : IAsyncDisposable
     }
 
     private static Task<string> RunAsync(string program, params string[] arguments) =>
-        ProgramRunner.RunCheckedAsync(new ProgramCommand(program, arguments), Reason.MissingProgram, TimeSpan.FromMinutes(1), TimeProvider.System, CancellationToken.None);
+        ProgramRunner.RunCheckedAsync(
+            new ProgramCommand(program, arguments), Reason.MissingProgram, TimeSpan.FromMinutes(1), TimeProvider.System,
+            CancellationToken.None);
 
     private string MakeDirectory(string name)
     {
@@ -143,12 +152,18 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         Directory.CreateSymbolicLink(Path.Combine(Data, name), target);
     }
 
-    private async Task<RejoinPlan> PlanAsync() => RejoinRule.Decide(await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions { CloneAnyway = true });
+    private async Task<RejoinPlan> PlanAsync() =>
+        RejoinRule.Decide(
+            await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions { CloneAnyway = true });
 
     private async Task IsRefusedAsync(string why)
     {
         Assert.Contains(why, (await PlanAsync()).Why, StringComparison.Ordinal);
-        Assert.Contains(why, (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            why,
+            (await Assert.ThrowsAsync<PgClusterException>(
+                () => _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token))).Message,
+            StringComparison.Ordinal);
     }
 
     private async Task<RejoinResult> CloneAsync(bool keepOld = false)

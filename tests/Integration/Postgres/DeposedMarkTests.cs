@@ -26,7 +26,8 @@ public sealed class DeposedMarkTests : IAsyncDisposable
         await MarkAndStartElsewhereAsync();
 
         await _lab["pg01"].Process.StartAsync(Token);
-        Assert.True(await _lab["pg01"].ProbeAsync(Token) is { State: NodeState.Running, Role: NodeRole.Primary, Timeline: 1, Deposed: false });
+        Assert.True(
+            await _lab["pg01"].ProbeAsync(Token) is { State: NodeState.Running, Role: NodeRole.Primary, Timeline: 1, Deposed: false });
         Assert.Equal("100", await _lab.QueryAsync("pg01", "SELECT count(*) FROM t"));
     }
 

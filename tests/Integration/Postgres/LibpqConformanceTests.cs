@@ -145,8 +145,9 @@ public sealed class LibpqConformanceTests(LibpqLab lab) : IClassFixture<LibpqLab
 
         var result = await RunAsync(TestAgent.Path, ["switchover", "status", "--source", text, "--target", text], variables);
 
-        var logins = logs.SelectMany(log => Regex.Matches(File.ReadAllText(log.LogFile)[log.Length..], @"authorized: user=(\S+) database=(\S+)(.*)")
-            .Select(m => $"{log.NodeName} {m.Groups[2]} {m.Groups[1]} {(m.Groups[3].Value.Contains("SSL enabled") ? "on" : "off")}"));
+        var logins = logs.SelectMany(
+            log => Regex.Matches(File.ReadAllText(log.LogFile)[log.Length..], @"authorized: user=(\S+) database=(\S+)(.*)")
+                .Select(m => $"{log.NodeName} {m.Groups[2]} {m.Groups[1]} {(m.Groups[3].Value.Contains("SSL enabled") ? "on" : "off")}"));
         Assert.Equal(expected, logins.Distinct().SingleOrDefault() ?? Refused);
         Assert.DoesNotContain("   at ", result.Error, StringComparison.Ordinal);
     }

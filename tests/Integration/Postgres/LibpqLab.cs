@@ -54,7 +54,9 @@ public sealed class LibpqLab : IAsyncLifetime
     });
 
     /// <summary>A new home directory, and the variables of a process that has it and no other setting of libpq.</summary>
-    /// <param name="setup">Items with '|' between them: NAME=value, or ~/file=content; '@path' copies a file, '!' makes it readable.</param>
+    /// <param name="setup">
+    /// Items with '|' between them: NAME=value, or ~/file=content; '@path' copies a file, '!' makes it readable.
+    /// </param>
     internal Dictionary<string, string?> CreateEnvironment(string setup)
     {
         var home = Directory.CreateDirectory(Path.Combine(_lab.Root, Guid.NewGuid().ToString("n"), ".postgresql")).Parent!.FullName;

@@ -100,7 +100,8 @@ public sealed class ListenerHoldTests : IAsyncDisposable
         using var hold = server.Process.HoldListeners();
         var before = DataDirectoryProcesses.FindPostmaster(options.DataDirectory);
         await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand(Path.Combine(PostgresBinaries.Find(null), "pg_ctl"), ["restart", "-D", options.DataDirectory, "-l", options.LogFile, "-w"])
+            new ProgramCommand(
+                Path.Combine(PostgresBinaries.Find(null), "pg_ctl"), ["restart", "-D", options.DataDirectory, "-l", options.LogFile, "-w"])
             {
                 Account = PostgresLab.Account,
                 WorkingDirectory = _lab.Root,

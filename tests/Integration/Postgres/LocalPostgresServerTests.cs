@@ -64,7 +64,9 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
         await servers["pg01"].Settings.SetSynchronousStandbysAsync("FIRST 1 (pg02, pg03)", Token);
         var primary = await PostgresLab.ProbeUntilAsync(
-            servers["pg01"], s => s.Standbys.Any(p => p is { Name: "pg02", SyncState: SyncState.Sync }) && s.Standbys.Any(p => p is { Name: "pg03", SyncState: SyncState.Potential }));
+            servers["pg01"],
+            s => s.Standbys.Any(p => p is { Name: "pg02", SyncState: SyncState.Sync })
+                && s.Standbys.Any(p => p is { Name: "pg03", SyncState: SyncState.Potential }));
         Assert.Equal("FIRST 1 (pg02, pg03)", primary.SynchronousStandbyNames);
         await PostgresLab.QueryAsync(options, "CREATE TABLE t AS SELECT 1 AS id");
 
@@ -82,7 +84,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             Assert.Equal(timeline, await servers[to].Replication.PromoteAsync(Token));
             TestContext.Current.TestOutputHelper!.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{from} to {to}: stopped {stopped.TotalMilliseconds:0} ms, replayed {replayed.TotalMilliseconds:0} ms, promoted {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
+                $"{from} to {to}: stopped {stopped.TotalMilliseconds:0} ms, replayed {replayed.TotalMilliseconds:0} ms, "
+                    + $"promoted {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
             Assert.Equal(timeline, await servers[to].Replication.PromoteAsync(Token));
 
             await servers[third].Replication.FollowAsync(Address(all[to]), Token);
@@ -90,7 +93,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             await PostgresLab.QueryAsync(all[to], $"INSERT INTO t VALUES ({timeline})");
             foreach (var standby in new[] { from, third })
             {
-                var status = await PostgresLab.ProbeUntilAsync(servers[standby], s => s.State == NodeState.Running && s.Timeline == timeline);
+                var status = await PostgresLab.ProbeUntilAsync(
+                    servers[standby], s => s.State == NodeState.Running && s.Timeline == timeline);
                 Assert.Equal(NodeRole.Standby, status.Role);
                 Assert.Equal($"127.0.0.1:{all[to].Port}", status.UpstreamAddress);
             }
@@ -132,7 +136,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
         await server.Process.StartAsync(Token);
-        var follow = await Assert.ThrowsAsync<PgClusterException>(() => server.Replication.FollowAsync(new UpstreamAddress("pg02", "127.0.0.1", 1), Token));
+        var follow = await Assert.ThrowsAsync<PgClusterException>(
+            () => server.Replication.FollowAsync(new UpstreamAddress("pg02", "127.0.0.1", 1), Token));
         Assert.Equal(Reason.PostgresUnavailable, follow.Reason);
         Assert.False(File.Exists(Path.Combine(options.DataDirectory, "standby.signal")));
         Assert.Equal(NodeRole.Primary, (await server.ProbeAsync(Token)).Role);
@@ -157,7 +162,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         Assert.True(postmaster.Signal(UnixSignal.Kill));
         await exit.WaitAsync(TimeSpan.FromSeconds(30), Token);
         var noticed = Stopwatch.GetElapsedTime(began);
-        TestContext.Current.TestOutputHelper!.WriteLine(string.Create(CultureInfo.InvariantCulture, $"noticed after {noticed.TotalMilliseconds:0.0} ms"));
+        TestContext.Current.TestOutputHelper!.WriteLine(
+            string.Create(CultureInfo.InvariantCulture, $"noticed after {noticed.TotalMilliseconds:0.0} ms"));
         Assert.False(postmaster.Signal(UnixSignal.Kill));
 
         var status = await server.ProbeAsync(Token);
@@ -202,7 +208,11 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
         // This test's own process takes the place of whoever got the number after a restart of the machine.
         await File.WriteAllTextAsync(
-            file, text.Replace(pid.ToString(CultureInfo.InvariantCulture), Environment.ProcessId.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal), Token);
+            file,
+            text.Replace(
+                pid.ToString(CultureInfo.InvariantCulture), Environment.ProcessId.ToString(CultureInfo.InvariantCulture),
+                StringComparison.Ordinal),
+            Token);
         Assert.Equal(NodeState.Crashed, (await server.ProbeAsync(Token)).State);
         await server.Process.StopAsync(ShutdownMode.Fast, Token);
         await server.Process.StartAsync(Token);
@@ -217,7 +227,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var server = _lab.Open(options);
 
         // A shell that never waits for its child, as a PID 1 that is slow to reap.
-        using var parent = Process.Start(new ProcessStartInfo("/bin/sh", ["-c", "sleep 0 & echo $!; exec sleep 60"]) { RedirectStandardOutput = true })!;
+        using var parent = Process.Start(
+            new ProcessStartInfo("/bin/sh", ["-c", "sleep 0 & echo $!; exec sleep 60"]) { RedirectStandardOutput = true })!;
         try
         {
             var zombie = int.Parse((await parent.StandardOutput.ReadLineAsync(Token))!, CultureInfo.InvariantCulture);
@@ -227,7 +238,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             }
 
             await File.WriteAllTextAsync(
-                Path.Combine(options.DataDirectory, "postmaster.pid"), $"{zombie}\n{options.DataDirectory}\n1\n{options.Port}\n\n\n\nready\n", Token);
+                Path.Combine(options.DataDirectory, "postmaster.pid"),
+                $"{zombie}\n{options.DataDirectory}\n1\n{options.Port}\n\n\n\nready\n", Token);
             Assert.Equal(0, (await server.ProbeAsync(Token)).PostmasterPid);
             var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Process.StartAsync(Token));
             Assert.Contains($"parent, process {parent.Id}", error.Message, StringComparison.Ordinal);
@@ -268,7 +280,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
         // As Debian does: a configuration elsewhere says where its companions are.
         await File.AppendAllTextAsync(
-            Path.Combine(elsewhere, "postgresql.conf"), $"hba_file = '{elsewhere}/pg_hba.conf'\nident_file = '{elsewhere}/pg_ident.conf'\n", Token);
+            Path.Combine(elsewhere, "postgresql.conf"), $"hba_file = '{elsewhere}/pg_hba.conf'\nident_file = '{elsewhere}/pg_ident.conf'\n",
+            Token);
         var server = _lab.Open(options with { ConfigFile = Path.Combine(elsewhere, "postgresql.conf") });
         await server.Process.StartAsync(Token);
         Assert.Equal(Path.Combine(elsewhere, "postgresql.conf"), await PostgresLab.QueryAsync(options, "SHOW config_file"));
@@ -281,7 +294,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options with { Port = options.Port + 1 });
         var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Process.StartAsync(Token));
-        Assert.Contains($"port {options.Port}, but the cluster's configuration says {options.Port + 1}", error.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            $"port {options.Port}, but the cluster's configuration says {options.Port + 1}", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -315,7 +329,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             await Task.Delay(1, Token);
         }
 
-        Assert.Equal("3", await PostgresLab.QueryAsync(options, "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'app%'"));
+        Assert.Equal(
+            "3", await PostgresLab.QueryAsync(options, "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'app%'"));
         foreach (var session in sessions)
         {
             await session.DisposeAsync();
@@ -385,9 +400,11 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
                 var set = 100;
                 for (; !Volatile.Read(ref done); set++)
                 {
-                    await PostgresLab.QueryAsync(options, string.Create(CultureInfo.InvariantCulture, $"ALTER SYSTEM SET work_mem = {set}"));
+                    await PostgresLab.QueryAsync(
+                        options, string.Create(CultureInfo.InvariantCulture, $"ALTER SYSTEM SET work_mem = {set}"));
                     var began = Stopwatch.GetTimestamp();
-                    while (PostgresAutoConf.Parse(await File.ReadAllTextAsync(file, Token)).Get("work_mem") is var seen && seen != set.ToString(CultureInfo.InvariantCulture))
+                    while (PostgresAutoConf.Parse(await File.ReadAllTextAsync(file, Token)).Get("work_mem") is var seen
+                        && seen != set.ToString(CultureInfo.InvariantCulture))
                     {
                         Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(5), $"work_mem is {seen}, not {set}");
                         await Task.Delay(1, Token);
@@ -427,14 +444,16 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var program = Path.Combine(_lab.Root, "postmaster");
         File.CreateSymbolicLink(program, Path.Combine(PostgresBinaries.Find(null), "postgres"));
         using var started = await DetachedProcess.StartAsync(
-            new ProgramCommand(program, ["-D", options.DataDirectory]) { Account = PostgresLab.Account, WorkingDirectory = "/" }, options.DataDirectory + ".log", Token);
+            new ProgramCommand(program, ["-D", options.DataDirectory]) { Account = PostgresLab.Account, WorkingDirectory = "/" },
+            options.DataDirectory + ".log", Token);
         await PostgresLab.ProbeUntilAsync(_lab.Open(options), s => s.State == NodeState.Running);
         Assert.Equal("postmaster", ProcessStat.Read(started.Id)?.Command);
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(options.DataDirectory + ".log"));
 
         Assert.True(DataDirectoryProcesses.FindAll(options.DataDirectory).Count > 3);
         await DataDirectoryProcesses.KillAllAsync(options.DataDirectory, TimeProvider.System, Token);
-        Assert.DoesNotContain(ProcessStat.AllPids(), pid => ProcessStat.Read(pid) is { IsZombie: false, Command: "postmaster" } && ProcessStat.ReadWorkingDirectory(pid) == options.DataDirectory);
+        Assert.DoesNotContain(ProcessStat.AllPids(), pid => ProcessStat.Read(pid) is { IsZombie: false, Command: "postmaster" }
+            && ProcessStat.ReadWorkingDirectory(pid) == options.DataDirectory);
     }
 
     [Fact]
@@ -496,7 +515,9 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         Assert.Equal(
             [new ReplicationSlot("feed", true, false, false), new ReplicationSlot("keep", false, false, false)],
             status.Slots.Select(slot => slot with { RestartLsn = null, XminAge = null }));
-        Assert.Equal((true, false, -1), (status.Slots[0].RestartLsn is not null, status.Slots[1].RestartLsn is not null, status.SlotWalKeepMegabytes));
+        Assert.Equal(
+            (true, false, -1),
+            (status.Slots[0].RestartLsn is not null, status.Slots[1].RestartLsn is not null, status.SlotWalKeepMegabytes));
 
         var standby = _lab.Open(await _lab.CreateBackupAsync("pg02", options));
         await standby.Replication.FollowAsync(Address(options), Token);
@@ -513,7 +534,12 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var assembly = typeof(LocalPostgresServerTests).Assembly.Location;
-        var start = new ProcessStartInfo(Path.ChangeExtension(assembly, null), ["-explicit", "only", "-method", $"{typeof(LocalPostgresServerTests).FullName}.{nameof(Helper_that_starts_a_server_and_waits)}"])
+        var start = new ProcessStartInfo(
+            Path.ChangeExtension(assembly, null),
+            [
+                "-explicit", "only", "-method",
+                $"{typeof(LocalPostgresServerTests).FullName}.{nameof(Helper_that_starts_a_server_and_waits)}"
+            ])
         {
             RedirectStandardOutput = true,
             RedirectStandardInput = true,

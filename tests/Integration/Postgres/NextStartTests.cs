@@ -28,7 +28,10 @@ public sealed class NextStartTests : IAsyncDisposable
         await File.AppendAllTextAsync(config, $"hba_file = '{data}/pg_hba.conf'\n", Token);
         var start = new ProgramCommand(
             Path.Combine(PostgresBinaries.Find(null), "pg_ctl"),
-            ["start", "-w", "-D", data, "-l", options.LogFile, "-o", $"-c config_file={config} -c max_connections=33 -c shared_buffers=16MB"])
+            [
+                "start", "-w", "-D", data, "-l", options.LogFile, "-o",
+                $"-c config_file={config} -c max_connections=33 -c shared_buffers=16MB"
+            ])
         {
             Account = PostgresLab.Account,
             WorkingDirectory = "/",
@@ -37,7 +40,8 @@ public sealed class NextStartTests : IAsyncDisposable
 
         var found = await TryAsync(options);
         Assert.Equal((0, null), (found.Obstacles.Count, found.Unread));
-        Assert.StartsWith("max_connections is set on the server's command line", Assert.Single(found.Differences), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "max_connections is set on the server's command line", Assert.Single(found.Differences), StringComparison.Ordinal);
 
         await AssertObstacleAsync(options with { ConfigFile = config + ".missing" }, "main.conf.missing");
         await AssertObstacleAsync(options with { LogFile = Path.Combine(_lab.Root, "missing", "server.log") }, "cannot write its log");
@@ -62,7 +66,8 @@ public sealed class NextStartTests : IAsyncDisposable
         DurableFile.Write(config, $"port = {primary.Port}\n", Private, PostgresLab.Account);
         var added = _lab.Open(primary with { Host = "127.0.0.2", DataDirectory = Path.Combine(_lab.Root, "added"), ConfigFile = config });
 
-        Assert.True(await PlanAsync() is { Method: RejoinMethod.Impossible } plan && plan.Why.Contains("listen_addresses", StringComparison.Ordinal));
+        Assert.True(await PlanAsync() is { Method: RejoinMethod.Impossible } plan
+            && plan.Why.Contains("listen_addresses", StringComparison.Ordinal));
         Assert.Contains("listen_addresses is 'localhost'", (await added.ProbeAsync(Token)).CopyObstacle, StringComparison.Ordinal);
 
         await File.AppendAllTextAsync(config, "listen_addresses = '127.0.0.2'\n", Token);
@@ -74,7 +79,9 @@ public sealed class NextStartTests : IAsyncDisposable
         Assert.Contains("brings no postgresql.conf", (await PlanAsync()).Why, StringComparison.Ordinal);
 
         async Task<RejoinPlan> PlanAsync() =>
-            RejoinRule.Decide(await added.StandbySource.InspectAsync(new UpstreamAddress("pg01", primary.Host, primary.Port), Token), new RejoinOptions());
+            RejoinRule.Decide(
+                await added.StandbySource.InspectAsync(new UpstreamAddress("pg01", primary.Host, primary.Port), Token),
+                new RejoinOptions());
     }
 
     [Fact]
@@ -92,7 +99,8 @@ public sealed class NextStartTests : IAsyncDisposable
 
             Install();
             var status = await PostgresLab.ProbeUntilAsync(server, s => s.PendingSettings is [{ NewValue: not null }]);
-            Assert.Equal(new PendingSetting(PendingSetting.Program, status.ServerVersion!, status.ServerVersion), status.PendingSettings[0]);
+            Assert.Equal(
+                new PendingSetting(PendingSetting.Program, status.ServerVersion!, status.ServerVersion), status.PendingSettings[0]);
 
             await server.Process.StopAsync(ShutdownMode.Fast, Token);
             await server.Process.StartAsync(Token);

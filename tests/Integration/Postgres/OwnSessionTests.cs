@@ -5,7 +5,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;
 
-/// <summary>Sessions and programs of the agent, where an administrator has given applications defaults that these cannot work with.</summary>
+/// <summary>
+/// Sessions and programs of the agent, where an administrator has given applications defaults that these cannot work with.
+/// </summary>
 public sealed class OwnSessionTests : IAsyncDisposable
 {
     // What applications may be given as their defaults. A look of the agent is over within the smaller of these.
@@ -27,7 +29,9 @@ public sealed class OwnSessionTests : IAsyncDisposable
           current_setting('default_transaction_read_only'), split_part(current_setting('DateStyle'), ',', 1), current_setting('IntervalStyle'), current_setting('search_path'))
         """;
 
-    private const string Limits = "SELECT string_agg(name, ' ') FROM pg_settings WHERE name ~ '^(statement|lock|transaction|idle.*_session)_timeout$' AND setting <> '0'";
+    private const string Limits =
+        "SELECT string_agg(name, ' ') FROM pg_settings WHERE name ~ '^(statement|lock|transaction|idle.*_session)_timeout$' AND "
+            + "setting <> '0'";
 
     private readonly StreamingLab _lab = new();
 
@@ -64,9 +68,13 @@ public sealed class OwnSessionTests : IAsyncDisposable
     [InlineData(18)]
     public async Task Every_version_lets_the_agent_in(int major)
     {
-        await using var server = PostgresInstance.Of(await PostgresVersion.GetAsync(major), major < 17 ? "statement_timeout=100ms" : "transaction_timeout=100ms", "default_transaction_isolation=serializable");
+        await using var server = PostgresInstance.Of(
+            await PostgresVersion.GetAsync(major), major < 17 ? "statement_timeout=100ms" : "transaction_timeout=100ms",
+            "default_transaction_isolation=serializable");
         await server.InitializeAsync();
-        await using var sql = new PostgresConnection(new LocalPostgresOptions { NodeName = "pg01", Port = server.Port, DataDirectory = "/nowhere" }, TimeProvider.System, NullLogger.Instance);
+        await using var sql = new PostgresConnection(
+            new LocalPostgresOptions { NodeName = "pg01", Port = server.Port, DataDirectory = "/nowhere" }, TimeProvider.System,
+            NullLogger.Instance);
         Assert.Null(await sql.ScalarAsync(Limits, TimeSpan.FromSeconds(5), Token));
         Assert.Equal("done", await sql.ScalarAsync("SELECT 'done' FROM pg_sleep(0.3)", TimeSpan.FromSeconds(5), Token));
     }

@@ -59,7 +59,8 @@ public sealed class PostgresLab : IAsyncDisposable
     }
 
     /// <summary>
-    /// Options of a new server for a standby of a running one, on a port of its own: what the other one began with, so that it gets all that was done since by streaming.
+    /// Options of a new server for a standby of a running one, on a port of its own: what the other one began with, so that it gets all
+    /// that was done since by streaming.
     /// </summary>
     internal async Task<LocalPostgresOptions> CreateBackupAsync(string name, LocalPostgresOptions source)
     {
@@ -88,8 +89,10 @@ public sealed class PostgresLab : IAsyncDisposable
     private static async Task<LocalPostgresOptions> SetPortAsync(LocalPostgresOptions options, LocalPostgresOptions source)
     {
         var conf = Path.Combine(options.DataDirectory, "postgresql.conf");
-        var text = (await File.ReadAllTextAsync(Path.Combine(source.DataDirectory, "postgresql.conf"), TestContext.Current.CancellationToken)).Replace(
-            $"port = {source.Port}", $"port = {options.Port}", StringComparison.Ordinal);
+        var text =
+            (await File.ReadAllTextAsync(Path.Combine(source.DataDirectory, "postgresql.conf"), TestContext.Current.CancellationToken))
+                .Replace(
+                    $"port = {source.Port}", $"port = {options.Port}", StringComparison.Ordinal);
         DurableFile.Write(conf, text, UnixFileMode.UserRead | UnixFileMode.UserWrite, Account);
         return options;
     }
@@ -153,7 +156,8 @@ public sealed class PostgresLab : IAsyncDisposable
             var began = TimeProvider.System.GetTimestamp();
             while (DataDirectoryProcesses.FindAll(directory) is { Count: > 0 } left)
             {
-                Assert.True(TimeProvider.System.GetElapsedTime(began) < TimeSpan.FromSeconds(20), $"{directory}: {string.Join(' ', left)} left");
+                Assert.True(
+                    TimeProvider.System.GetElapsedTime(began) < TimeSpan.FromSeconds(20), $"{directory}: {string.Join(' ', left)} left");
                 foreach (var process in left)
                 {
                     process.Signal(UnixSignal.Continue);

@@ -22,13 +22,23 @@ public sealed class RejoinCrashTests : IAsyncDisposable
 
     /// <summary>Each script stands for a program and a moment at which it, and the agent with it, died.</summary>
     [Theory]
-    [InlineData("before recovery", "postgres", "case \"$*\" in *--single*) exit 1;; esac; exec REAL \"$@\"", "Recovering", Traits = ["Run", "all"])]
-    [InlineData("in recovery", "postgres", "case \"$*\" in *--single*) REAL \"$@\" & while [ ! -s DATA/postmaster.pid ]; do :; done; kill -9 $!; exit 1;; esac; exec REAL \"$@\"", "Recovering", Traits = ["Run", "all"])]
-    [InlineData("after recovery", "postgres", "REAL \"$@\" || exit 1; case \"$*\" in *--single*) exit 1;; esac", "Recovering", Traits = ["Run", "all"])]
+    [InlineData(
+        "before recovery", "postgres", "case \"$*\" in *--single*) exit 1;; esac; exec REAL \"$@\"", "Recovering", Traits = ["Run", "all"])]
+    [InlineData(
+        "in recovery", "postgres",
+        "case \"$*\" in *--single*) REAL \"$@\" & while [ ! -s DATA/postmaster.pid ]; do :; done; kill -9 $!; exit 1;; esac; "
+            + "exec REAL \"$@\"",
+        "Recovering", Traits = ["Run", "all"])]
+    [InlineData(
+        "after recovery", "postgres", "REAL \"$@\" || exit 1; case \"$*\" in *--single*) exit 1;; esac", "Recovering",
+        Traits = ["Run", "all"])]
     [InlineData("before rewinding", "pg_rewind", "exit 1", "Rewinding", Traits = ["Run", "all"])]
-    [InlineData("in the middle of it", "pg_rewind", "REAL \"$@\" & until grep -q 'port = PORT' DATA/postgresql.conf; do kill -0 $! || exit 1; done; kill -9 $!; exit 1", "Rewinding")]
+    [InlineData(
+        "in the middle of it", "pg_rewind",
+        "REAL \"$@\" & until grep -q 'port = PORT' DATA/postgresql.conf; do kill -0 $! || exit 1; done; kill -9 $!; exit 1", "Rewinding")]
     [InlineData("when it was done and nobody knew", "pg_rewind", "REAL \"$@\"; exit 1", "Rewinding", Traits = ["Run", "all"])]
-    public async Task A_rewind_that_was_cut_short_is_never_started_and_can_be_repeated(string when, string program, string script, string phase)
+    public async Task A_rewind_that_was_cut_short_is_never_started_and_can_be_repeated(
+        string when, string program, string script, string phase)
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.GiveOwnConfigurationAsync("pg01", Data);
@@ -71,7 +81,9 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         Assert.NotEqual(ownFiles, StreamingLab.OwnFiles(Data));
         Assert.Equal(
             RejoinMethod.Clone,
-            RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions { AllowRewind = false }).Method);
+            RejoinRule.Decide(
+                await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token),
+                new RejoinOptions { AllowRewind = false }).Method);
 
         await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token);
 
@@ -93,7 +105,8 @@ public sealed class RejoinCrashTests : IAsyncDisposable
 
         await _lab["pg02"].Process.KillAsync(Token);
         await _lab["pg03"].Replication.PromoteAsync(Token);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg03"), false, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(
+            () => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg03"), false, Token));
         Assert.Contains("has to be cloned", refused.Message, StringComparison.Ordinal);
         await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg03"), false, null, Token);
         await _lab.StreamsAsync("pg01");
@@ -207,7 +220,9 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         };
         var upstream = new UpstreamAddress("pg02", options.Host, int.Parse(words[2], CultureInfo.InvariantCulture));
         await using var server = new LocalPostgresServer(options, TimeProvider.System, NullLogger<LocalPostgresServer>.Instance);
-        await (words[0] == "rewind" ? server.StandbySource.RewindAsync(upstream, false, Token) : server.StandbySource.CloneAsync(upstream, false, null, Token));
+        await (words[0] == "rewind"
+            ? server.StandbySource.RewindAsync(upstream, false, Token)
+            : server.StandbySource.CloneAsync(upstream, false, null, Token));
     }
 
     private Process StartHelper(string method)

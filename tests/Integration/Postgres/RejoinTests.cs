@@ -44,11 +44,13 @@ public sealed class RejoinTests : IAsyncDisposable
         var progress = new List<CopyProgress>();
         var result = await _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), keepCopy: true, Token, progress.Add);
         AssertComplete(progress);
-        StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"rewound in {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
+        StreamingLab.Write(
+            string.Create(CultureInfo.InvariantCulture, $"rewound in {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(data));
         await _lab["pg01"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
-        StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"streams after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
+        StreamingLab.Write(
+            string.Create(CultureInfo.InvariantCulture, $"streams after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         Assert.Equal("3ms", await _lab.QueryAsync("pg01", "SHOW deadlock_timeout"));
         Assert.False(File.Exists(Path.Combine(data, "of-the-source")));
 
@@ -76,7 +78,8 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab["pg01"].Replication.FollowAsync(_lab.Address("pg02"), Token);
         await _lab.QueryAsync("pg02", "INSERT INTO t VALUES (-1)");
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
-        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        Assert.Equal(
+            RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
     }
 
     [Theory]
@@ -87,7 +90,8 @@ public sealed class RejoinTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
         await _lab.DivergeAsync("pg03");
-        Assert.Equal(RejoinMethod.Rewind, RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        Assert.Equal(
+            RejoinMethod.Rewind, RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
         await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg03"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
         await _lab["pg03"].Process.StopAsync(stop, Token);
         var plan = RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All);
@@ -114,7 +118,8 @@ public sealed class RejoinTests : IAsyncDisposable
         Assert.Equal(RejoinMethod.Rewind, plan.Method);
         var result = await _lab["pg03"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token);
         Assert.Equal(stop == ShutdownMode.Immediate, result.Changed);
-        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        Assert.Equal(
+            RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
         await _lab["pg03"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg03", "pg02", Content);
     }
@@ -130,7 +135,8 @@ public sealed class RejoinTests : IAsyncDisposable
         if (await _lab.QueryAsync("pg01", "SHOW data_checksums") == "on")
         {
             await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
-            await Fixtures.ServerProcess.RunAsServerUserAsync(Path.Combine(PostgresBinaries.Find(null), "pg_checksums"), "--disable", "--no-sync", data);
+            await Fixtures.ServerProcess.RunAsServerUserAsync(
+                Path.Combine(PostgresBinaries.Find(null), "pg_checksums"), "--disable", "--no-sync", data);
             await _lab["pg01"].Process.StartAsync(Token);
         }
 
@@ -140,14 +146,16 @@ public sealed class RejoinTests : IAsyncDisposable
         var ownFiles = StreamingLab.OwnFiles(data);
         var plan = RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All);
         Assert.Equal(RejoinMethod.Clone, plan.Method);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(
+            () => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
         Assert.Contains("wal_log_hints", refused.Message, StringComparison.Ordinal);
 
         var began = Stopwatch.GetTimestamp();
         var progress = new List<CopyProgress>();
         var result = await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg02"), keepOld, null, Token, progress.Add);
         AssertComplete(progress);
-        StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"cloned and streaming after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
+        StreamingLab.Write(string.Create(
+            CultureInfo.InvariantCulture, $"cloned and streaming after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(data));
         Assert.Equal("3ms", await _lab.QueryAsync("pg01", "SHOW deadlock_timeout"));
@@ -214,7 +222,8 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         Assert.Equal(
             Reason.PostgresUnavailable,
-            (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token))).Reason);
+            (await Assert.ThrowsAsync<PgClusterException>(
+                () => _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token))).Reason);
     }
 
     private static void AssertComplete(List<CopyProgress> progress)

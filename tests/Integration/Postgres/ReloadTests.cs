@@ -64,7 +64,8 @@ public sealed class ReloadTests : IAsyncDisposable
             SELECT string_agg(name || '=' || setting, E'\n' ORDER BY name) || current_setting('app.tenant') FROM pg_settings
             WHERE name NOT IN ('config_file', 'primary_conninfo')
             """;
-        await _lab.StartAsync("statement_timeout = '7min'\napp.tenant = 'it''s'\nlog_file_mode = 0640\narchive_command = 'true'", "pg01", "pg02");
+        await _lab.StartAsync(
+            "statement_timeout = '7min'\napp.tenant = 'it''s'\nlog_file_mode = 0640\narchive_command = 'true'", "pg01", "pg02");
         var before = await _lab.QueryAsync("pg02", Settings);
         var (file, correct, _) = await BreakAsync("pg02", "postgresql.conf", typo);
 

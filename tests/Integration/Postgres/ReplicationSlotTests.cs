@@ -49,21 +49,24 @@ public sealed class ReplicationSlotTests : IAsyncDisposable
         await Fixtures.Poll.UntilAsync("the standby asks for WAL that is gone", async () =>
         {
             await _lab["pg02"].ProbeAsync(Token);
-            return (await File.ReadAllTextAsync(_lab.Options("pg02").LogFile, Token)).Contains("has already been removed", StringComparison.Ordinal);
+            return (await File.ReadAllTextAsync(_lab.Options("pg02").LogFile, Token))
+                .Contains("has already been removed", StringComparison.Ordinal);
         });
 
         // Nothing of its own is in the way, and it can only start anew; one that runs no more as well, unless it has an archive.
         var plan = await PlanAsync("pg02");
         Assert.True((plan.Method, plan.DiscardedBytes) == (RejoinMethod.Clone, 0), plan.ToString());
         Assert.Equal(RejoinMethod.Clone, (await PlanAsync("pg03")).Method);
-        await File.AppendAllTextAsync(Path.Combine(_lab.Options("pg03").DataDirectory, "postgresql.conf"), "restore_command = 'false'\n", Token);
+        await File.AppendAllTextAsync(
+            Path.Combine(_lab.Options("pg03").DataDirectory, "postgresql.conf"), "restore_command = 'false'\n", Token);
         Assert.Equal(RejoinMethod.Follow, (await PlanAsync("pg03")).Method);
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01", slot: ""), keepOld: false, null, Token);
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT sum(id) FROM t");
         Assert.Equal(RejoinMethod.Follow, (await PlanAsync("pg02")).Method);
 
-        async Task<RejoinPlan> PlanAsync(string name) => RejoinRule.Decide(await _lab[name].StandbySource.InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions());
+        async Task<RejoinPlan> PlanAsync(string name) =>
+            RejoinRule.Decide(await _lab[name].StandbySource.InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions());
     }
 
     [Fact]
@@ -79,7 +82,9 @@ public sealed class ReplicationSlotTests : IAsyncDisposable
             Assert.Equal(
                 name == "pg01" ? "of_an_operator pgcluster_pg04 pgcluster_pg05" : "pgcluster_pg04 pgcluster_pg05",
                 await _lab.QueryAsync(name, "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots"));
-            Assert.All((await _lab[name].ProbeAsync(Token)).Slots.Where(slot => slot.Name != "of_an_operator"), slot => Assert.NotNull(slot.RestartLsn));
+            Assert.All(
+                (await _lab[name].ProbeAsync(Token)).Slots.Where(slot => slot.Name != "of_an_operator"),
+                slot => Assert.NotNull(slot.RestartLsn));
         }
 
         var same = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].Slots.EnsureSlotsAsync(["pg-1", "pg_1"], Token));
@@ -105,7 +110,8 @@ public sealed class ReplicationSlotTests : IAsyncDisposable
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT 1 AS id");
         await _lab["pg01"].Queries.CheckpointAsync(Token);
         var flushed = Lsn.Parse((await _lab.QueryAsync("pg01", "SELECT pg_current_wal_flush_lsn()::text"))!);
-        var primary = await _lab.ProbeUntilAsync("pg01", s => s.Slots.Any(slot => slot.Name == "pgcluster_pg03" && slot.RestartLsn >= flushed));
+        var primary = await _lab.ProbeUntilAsync(
+            "pg01", s => s.Slots.Any(slot => slot.Name == "pgcluster_pg03" && slot.RestartLsn >= flushed));
         await _lab.ProbeUntilAsync("pg02", s => s.ReplayLsn >= flushed);
         await _lab["pg02"].Queries.CheckpointAsync(Token);
 

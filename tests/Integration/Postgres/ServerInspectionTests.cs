@@ -52,19 +52,23 @@ public sealed class ServerInspectionTests
         var server = lab.Reopen("pg01", o => o with { ReplicationUser = "replicator", PassFile = passwords });
 
         Write(passwords, "*:*:postgres:replicator:hush\n");
-        await Poll.UntilAsync("libpq finds no password", async () => (await TryAsync()).Error?.Contains("no password supplied", StringComparison.Ordinal) == true);
+        await Poll.UntilAsync(
+            "libpq finds no password",
+            async () => (await TryAsync()).Error?.Contains("no password supplied", StringComparison.Ordinal) == true);
         Write(passwords, "*:*:replication:replicator:hush\n");
         Assert.Equal(new ConnectionTrial("pg01", true, null), await TryAsync());
 
         // libpq ignores a file that others can read.
-        DurableFile.Write(passwords, "*:*:replication:replicator:hush\n", UnixFileMode.UserRead | UnixFileMode.OtherRead, PostgresLab.Account);
+        DurableFile.Write(
+            passwords, "*:*:replication:replicator:hush\n", UnixFileMode.UserRead | UnixFileMode.OtherRead, PostgresLab.Account);
         Assert.Contains("has group or world access", (await TryAsync()).Error, StringComparison.Ordinal);
         await server.Settings.SetAsync(new Dictionary<string, string> { ["primary_conninfo"] = "password=hush" }, Token);
         Assert.Null((await TryAsync()).Error);
         await server.Settings.SetAsync(new Dictionary<string, string> { ["primary_conninfo"] = "sslpassword=hush" }, Token);
         Assert.False((await TryAsync()).Tried);
 
-        async Task<ConnectionTrial> TryAsync() => Assert.Single((await server.Inspection.InspectServerAsync([lab.Address("pg01")], Token)).Connections);
+        async Task<ConnectionTrial> TryAsync() =>
+            Assert.Single((await server.Inspection.InspectServerAsync([lab.Address("pg01")], Token)).Connections);
     }
 
     [Fact]
@@ -103,7 +107,8 @@ public sealed class ServerInspectionTests
         Assert.Empty(await ErrorsAsync(access, "hostssl all all 127.0.0.1/32 trust"));
         foreach (var (file, line) in new[]
         {
-            (settings, "work_mem = 64 MB"), (settings, "work_memm = '8MB'"), (settings, "work_mem = lots"), (settings, "shared_buffers = lots"),
+            (settings, "work_mem = 64 MB"), (settings, "work_memm = '8MB'"), (settings, "work_mem = lots"),
+            (settings, "shared_buffers = lots"),
             (settings, "include 'missing.conf'"), (access, "host all all 127.0.0.1/32 trusted"),
         })
         {

@@ -16,7 +16,8 @@ public sealed class SlotHorizonTests
     public async Task The_slot_of_an_absent_standby_releases_its_rows_and_keeps_its_WAL()
     {
         await using var lab = new StreamingLab();
-        await lab.StartAsync("hot_standby_feedback = on\nautovacuum = off\nwal_keep_size = 0\nmin_wal_size = 32MB\nmax_wal_size = 32MB", "pg01", "pg02");
+        await lab.StartAsync(
+            "hot_standby_feedback = on\nautovacuum = off\nwal_keep_size = 0\nmin_wal_size = 32MB\nmax_wal_size = 32MB", "pg01", "pg02");
         await lab["pg01"].Slots.EnsureSlotsAsync(["pg02"], Token);
         await lab["pg02"].Replication.FollowAsync(lab.Address("pg01", Own), Token);
         await lab.ProbeUntilAsync("pg01", s => s.Slots.Any(slot => slot is { Active: true, XminAge: not null }));

@@ -23,14 +23,17 @@ public sealed class StandbySettingsTests : IAsyncDisposable
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");
         await _lab.QueryAsync("pg01", "ALTER SYSTEM SET recovery_target_time = '2024-01-01 00:00:00+00'");
         await _lab.QueryAsync("pg01", "ALTER SYSTEM SET recovery_target_action = 'promote'");
-        await File.AppendAllTextAsync(Path.Combine(_lab.Options("pg02").DataDirectory, "postgresql.conf"), "recovery_target_xid = '3'\n", Token);
+        await File.AppendAllTextAsync(
+            Path.Combine(_lab.Options("pg02").DataDirectory, "postgresql.conf"), "recovery_target_xid = '3'\n", Token);
 
         // A standby that is only started again; then a copy of a primary with such settings; then that primary itself.
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         await _lab["pg02"].Process.StartAsync(Token);
         await StaysAsync("pg02", "pg01");
         Assert.Empty((await SettingsAsync("pg02")).RecoveryTargets);
-        Assert.Matches("^recovery_target_time = '2024-01-01 00:00:00\\+00' in .*postgresql.auto.conf:\\d+$", Assert.Single((await SettingsAsync("pg01")).RecoveryTargets));
+        Assert.Matches(
+            "^recovery_target_time = '2024-01-01 00:00:00\\+00' in .*postgresql.auto.conf:\\d+$",
+            Assert.Single((await SettingsAsync("pg01")).RecoveryTargets));
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
         await StaysAsync("pg02", "pg01");
@@ -52,15 +55,18 @@ public sealed class StandbySettingsTests : IAsyncDisposable
         await _lab["pg02"].Process.StartAsync(Token);
 
         await _lab.StreamsAsync("pg02");
-        Assert.Equal("110 80", await _lab.QueryAsync("pg02", "SELECT current_setting('max_connections') || ' ' || current_setting('max_locks_per_transaction')"));
+        Assert.Equal("110 80", await _lab.QueryAsync(
+            "pg02", "SELECT current_setting('max_connections') || ' ' || current_setting('max_locks_per_transaction')"));
 
-        // The primary gets more, as it does when it is started again after a crash: the standby stops replaying, and is mended by a restart.
+        // The primary gets more, as it does when it is started again after a crash: the standby stops replaying, and is mended by a
+        // restart.
         await _lab.QueryAsync("pg01", "ALTER SYSTEM SET max_connections = 130");
         await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
         await _lab["pg01"].Process.StartAsync(Token);
         var paused = await _lab.ProbeUntilAsync("pg02", s => s is { State: NodeState.Running, ReplayPaused: true });
         Assert.Equal(
-            new StandbyShortage("max_connections", 110, 130), Assert.Single(StandbyLimits.Compare(paused.HotStandbyLimits, (await _lab["pg01"].ProbeAsync(Token)).HotStandbyLimits)));
+            new StandbyShortage("max_connections", 110, 130),
+            Assert.Single(StandbyLimits.Compare(paused.HotStandbyLimits, (await _lab["pg01"].ProbeAsync(Token)).HotStandbyLimits)));
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         await _lab["pg02"].Process.StartAsync(Token);
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");
@@ -88,9 +94,12 @@ public sealed class StandbySettingsTests : IAsyncDisposable
     {
         await _lab.StartAsync("full_page_writes = off", "pg01");
         Assert.False((await SettingsAsync("pg01")).FullPageWrites);
-        Assert.SkipWhen(PostgresBinaries.ReadMajor(_lab.Options("pg01").DataDirectory) < 15, "PostgreSQL 14 does not record a database's collation");
+        Assert.SkipWhen(
+            PostgresBinaries.ReadMajor(_lab.Options("pg01").DataDirectory) < 15, "PostgreSQL 14 does not record a database's collation");
         await _lab.QueryAsync("pg01", "CREATE DATABASE here TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'de'");
-        await _lab.QueryAsync("pg01", "CREATE DATABASE elsewhere TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'de' COLLATION_VERSION '1.0'");
+        await _lab.QueryAsync(
+            "pg01",
+            "CREATE DATABASE elsewhere TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'de' COLLATION_VERSION '1.0'");
 
         // A new postmaster is asked at once.
         await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
@@ -116,8 +125,12 @@ public sealed class StandbySettingsTests : IAsyncDisposable
             """, Token);
 
         Assert.Equal(
-            ["hostnossl shop|two words app|+staff 10.1.0.0/20 True", "host all all 10.9.0.0/16 False", "host all all fd00::/64 False", "host all all 0.0.0.0/0 False", "host all all ::1/128 False", "host replication all samenet False"],
-            (await SettingsAsync("pg01")).Access!.Select(l => $"{l.Type} {string.Join('|', l.Databases)} {string.Join('|', l.Users)} {l.Address} {l.Rejects}"));
+            [
+                "hostnossl shop|two words app|+staff 10.1.0.0/20 True", "host all all 10.9.0.0/16 False", "host all all fd00::/64 False",
+                "host all all 0.0.0.0/0 False", "host all all ::1/128 False", "host replication all samenet False"
+            ],
+            (await SettingsAsync("pg01")).Access!.Select(
+                l => $"{l.Type} {string.Join('|', l.Databases)} {string.Join('|', l.Users)} {l.Address} {l.Rejects}"));
     }
 
     /// <summary>It replays what its primary commits, and is its standby still.</summary>
@@ -131,7 +144,14 @@ public sealed class StandbySettingsTests : IAsyncDisposable
     private async Task<ObservedSettings> SettingsAsync(string name)
     {
         var options = _lab.Options(name);
-        var node = new NodeConfig { Name = name, Host = options.Host, Port = options.Port, Agent = new HostPort(options.Host, 1), Http = new HostPort(options.Host, 2) };
+        var node = new NodeConfig
+        {
+            Name = name,
+            Host = options.Host,
+            Port = options.Port,
+            Agent = new HostPort(options.Host, 1),
+            Http = new HostPort(options.Host, 2)
+        };
         await using var probe = new ServerProbe(new ClusterConfig { Name = "c", Nodes = [node] }, TimeProvider.System);
         return await probe.ReadSettingsAsync(node, TimeSpan.FromSeconds(5), Token);
     }

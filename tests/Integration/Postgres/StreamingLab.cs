@@ -17,7 +17,8 @@ internal sealed class StreamingLab : IAsyncDisposable
 
     /// <param name="binaries">Programs of another version; null for the machine's.</param>
     /// <param name="isForeign">True for a cluster that has nothing in common with those of other labs.</param>
-    internal StreamingLab(string? binaries = null, bool isForeign = false) => _lab = new PostgresLab { OtherBinaries = binaries, IsForeign = isForeign };
+    internal StreamingLab(string? binaries = null, bool isForeign = false) =>
+        _lab = new PostgresLab { OtherBinaries = binaries, IsForeign = isForeign };
 
     internal static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -55,13 +56,18 @@ internal sealed class StreamingLab : IAsyncDisposable
 
     internal Task<NpgsqlConnection> ConnectAsync(string name) => PostgresLab.ConnectAsync(_options[name], "test");
 
-    internal Task<PostgresStatus> ProbeUntilAsync(string name, Func<PostgresStatus, bool> isWanted) => PostgresLab.ProbeUntilAsync(_servers[name], isWanted);
+    internal Task<PostgresStatus> ProbeUntilAsync(string name, Func<PostgresStatus, bool> isWanted) =>
+        PostgresLab.ProbeUntilAsync(_servers[name], isWanted);
 
-    /// <summary>Waits until it streams, has everything its primary had when this was called, and answers the query like its primary.</summary>
+    /// <summary>
+    /// Waits until it streams, has everything its primary had when this was called, and answers the query like its primary.
+    /// </summary>
     internal async Task CatchesUpAsync(string name, string primary, string sql)
     {
         var timeline = (await _servers[primary].ProbeAsync(Token)).Timeline;
-        await ProbeUntilAsync(name, s => s.State == NodeState.Running && s.Timeline == timeline && s.UpstreamAddress == $"127.0.0.1:{_options[primary].Port}");
+        await ProbeUntilAsync(
+            name,
+            s => s.State == NodeState.Running && s.Timeline == timeline && s.UpstreamAddress == $"127.0.0.1:{_options[primary].Port}");
         var lsn = Lsn.Parse((await QueryAsync(primary, "SELECT pg_current_wal_flush_lsn()::text"))!);
         await ProbeUntilAsync(name, s => s.ReplayLsn >= lsn);
         Assert.Equal(await QueryAsync(primary, sql), await QueryAsync(name, sql));

@@ -47,10 +47,13 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         var promoting = Stopwatch.GetTimestamp();
         Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token));
         var promoted = Stopwatch.GetElapsedTime(promoting).TotalMilliseconds;
-        Assert.Equal(last.ReceivedLsn, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token)).Node.History.BeginOf(2));
+        Assert.Equal(
+            last.ReceivedLsn, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token)).Node.History.BeginOf(2));
         StreamingLab.Write(string.Create(
             CultureInfo.InvariantCulture,
-            $"retry {retryInterval}: seal {Median(times.Select(t => t.Seal)):0.0} ms (max {times.Max(t => t.Seal):0.0}), follow until streaming {Median(times.Select(t => t.Follow)):0} ms (max {times.Max(t => t.Follow):0}), promote {promoted:0} ms"));
+            $"retry {retryInterval}: seal {Median(times.Select(t => t.Seal)):0.0} ms (max {times.Max(t => t.Seal):0.0}), "
+                + $"follow until streaming {Median(times.Select(t => t.Follow)):0} ms (max {times.Max(t => t.Follow):0}), "
+                + $"promote {promoted:0} ms"));
 
         // One of them alone may meet a busy machine.
         Assert.True(Median(times.Select(t => t.Seal)) < 1000, "sealing waits for an interval");
@@ -76,12 +79,16 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             await Fixtures.Poll.UntilAsync("every writer waits for the standby", async () =>
                 await _lab.QueryAsync("pg01", "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "4");
 
-            // An acknowledgement on its way to a writer may be counted late, one for each at most; and everything counted is in what was received.
+            // An acknowledgement on its way to a writer may be counted late, one for each at most; and everything counted is in what was
+            // received.
             for (var writer = 0; writer < after.Length; writer++)
             {
-                Assert.True(acknowledged[writer] <= after[writer] + 1, $"writer {writer} went on from {after[writer]} to {acknowledged[writer]}");
-                await Fixtures.Poll.UntilAsync($"the commits of writer {writer} are replayed", async () => acknowledged[writer] <= int.Parse(
-                    (await _lab.QueryAsync("pg02", $"SELECT count(*) FROM t WHERE writer = {writer}"))!, CultureInfo.InvariantCulture));
+                Assert.True(
+                    acknowledged[writer] <= after[writer] + 1, $"writer {writer} went on from {after[writer]} to {acknowledged[writer]}");
+                await Fixtures.Poll.UntilAsync(
+                    $"the commits of writer {writer} are replayed",
+                    async () => acknowledged[writer] <= int.Parse(
+                        (await _lab.QueryAsync("pg02", $"SELECT count(*) FROM t WHERE writer = {writer}"))!, CultureInfo.InvariantCulture));
             }
 
             Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token)).ReceivedLsn);
@@ -115,7 +122,8 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
 
         var began = Stopwatch.GetTimestamp();
         var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
-        StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"{how}: {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms, {standby}"));
+        StreamingLab.Write(
+            string.Create(CultureInfo.InvariantCulture, $"{how}: {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms, {standby}"));
         Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(5));
         await _lab.QueryAsync("pg01", "INSERT INTO t VALUES (-1)");
         if (how != "busy")
@@ -142,7 +150,8 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
 
         var status = await _lab["pg02"].ProbeAsync(Token);
         Assert.Equal("", await _lab.QueryAsync("pg02", "SELECT pg_last_wal_receive_lsn()::text"));
-        Assert.True(status.State == NodeState.NotStreaming && status.Lsn >= flushed && status.ReplayLsn < flushed, $"{status}, primary {flushed}");
+        Assert.True(
+            status.State == NodeState.NotStreaming && status.Lsn >= flushed && status.ReplayLsn < flushed, $"{status}, primary {flushed}");
         var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
         Assert.Equal((status.Lsn, true), (standby.ReceivedLsn, standby.ReplayedLsn < flushed));
         Assert.Equal(status.Lsn, (await _lab["pg02"].ProbeAsync(Token)).Lsn);
@@ -150,7 +159,8 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         // A promotion replays all of it.
         Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token));
         Assert.Equal("100000", await _lab.QueryAsync("pg02", "SELECT count(*) FROM t"));
-        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg02"), Token)).Node.History.BeginOf(2));
+        Assert.Equal(
+            standby.ReceivedLsn, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg02"), Token)).Node.History.BeginOf(2));
     }
 
     [Theory]
@@ -165,7 +175,10 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM t");
         await using var reader = await _lab.ConnectAsync("pg02");
         await using var other = await _lab.ConnectAsync("pg02");
-        foreach (var (connection, sql) in new[] { (reader, $"BEGIN ISOLATION LEVEL REPEATABLE READ; {read}"), (other, "BEGIN; LOCK TABLE other IN ACCESS SHARE MODE") })
+        foreach (var (connection, sql) in new[]
+        {
+            (reader, $"BEGIN ISOLATION LEVEL REPEATABLE READ; {read}"), (other, "BEGIN; LOCK TABLE other IN ACCESS SHARE MODE")
+        })
         {
             await using var begin = new NpgsqlCommand(sql, connection);
             await begin.ExecuteNonQueryAsync(Token);
@@ -177,7 +190,10 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         }
 
         await Fixtures.Poll.UntilAsync("replay waits for the reader", async () => await _lab.QueryAsync(
-            "pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND (wait_event_type = 'Lock' OR wait_event LIKE 'RecoveryConflict%')") == "1");
+            "pg02",
+            "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND (wait_event_type = 'Lock' OR wait_event LIKE "
+                + "'RecoveryConflict%')")
+            == "1");
         await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
 
         Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token).WaitAsync(TimeSpan.FromSeconds(30), Token));
@@ -244,7 +260,8 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02");
         var autoConf = Path.Combine(_lab.Options("pg02").DataDirectory, PostgresAutoConfName);
-        await _lab.QueryAsync("pg02", "ALTER SYSTEM SET primary_conninfo = 'host=127.0.0.1 port=1 user=postgres sslmode=prefer keepalives_idle=7'");
+        await _lab.QueryAsync(
+            "pg02", "ALTER SYSTEM SET primary_conninfo = 'host=127.0.0.1 port=1 user=postgres sslmode=prefer keepalives_idle=7'");
         await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
         await _lab.StreamsAsync("pg02");
         await _lab["pg01"].Process.KillAsync(Token);
@@ -302,7 +319,8 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await Fixtures.Poll.UntilAsync("every writer writes", () => acknowledged.All(count => count > 20));
         var began = Stopwatch.GetTimestamp();
         await _lab["pg01"].Process.KillAsync(Token);
-        StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"killed after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0.0} ms"));
+        StreamingLab.Write(
+            string.Create(CultureInfo.InvariantCulture, $"killed after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0.0} ms"));
         Assert.Empty(DataDirectoryProcesses.FindAll(_lab.Options("pg01").DataDirectory));
         Assert.Equal(NodeState.Crashed, (await _lab["pg01"].ProbeAsync(Token)).State);
         await Task.WhenAll(writers);

@@ -146,12 +146,14 @@ public sealed class WalArchiveTests : IAsyncDisposable
         Assert.Equal(2, waiting.Intersect(Archive.Files).Count());
     }
 
-    private Task StartAsync(string mode) => _lab.StartAsync($"archive_mode = {mode}\narchive_command = '{Archive.Command}'", "pg01", "pg02");
+    private Task StartAsync(string mode) =>
+        _lab.StartAsync($"archive_mode = {mode}\narchive_command = '{Archive.Command}'", "pg01", "pg02");
 
     private Task<string> SwitchAsync(string node) => _lab.QueryAsync(node, TestArchive.SwitchSql)!;
 
     private async Task LearnAsync() =>
-        _lab["pg02"].Archive.RecordArchivePosition(ArchiveRule.PositionFor(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token))!.Value);
+        _lab["pg02"].Archive.RecordArchivePosition(
+            ArchiveRule.PositionFor(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token))!.Value);
 
     private async Task FailOverAsync()
     {

@@ -4,7 +4,10 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Two nodes to which others come: commits can wait for one of them. Rounds are so far apart that what is seen to happen has happened at once.</summary>
+/// <summary>
+/// Two nodes to which others come: commits can wait for one of them. Rounds are so far apart that what is seen to happen has happened at
+/// once.
+/// </summary>
 public sealed class GrowingLab : ClusterLab
 {
     private readonly Dictionary<string, NodeConfig> _nodes = [];
@@ -27,7 +30,8 @@ public sealed class GrowingLab : ClusterLab
         await this.ResumeAsync();
         await WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         var primary = await PrimaryAsync();
-        var others = (await Cluster.GetNodesAsync(Token)).Select(n => n.Name).Where(n => n != primary).Order(StringComparer.Ordinal).ToArray();
+        var others = (await Cluster.GetNodesAsync(Token)).Select(n => n.Name).Where(n => n != primary).Order(StringComparer.Ordinal)
+            .ToArray();
         foreach (var node in others.Skip(count - 1))
         {
             await this.RemoveAsync(node);

@@ -3,7 +3,10 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Nodes come to a cluster whose leader gives them roles. The second one votes at once here, where the specification has it wait for a third: commits can wait for it, and it can be elected.</summary>
+/// <summary>
+/// Nodes come to a cluster whose leader gives them roles. The second one votes at once here, where the specification has it wait for a
+/// third: commits can wait for it, and it can be elected.
+/// </summary>
 [Collection<ManyNodesGroup>]
 [Trait("Run", "all")]
 public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
@@ -21,7 +24,9 @@ public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
         var third = await lab.GrowAsync(members);
         await lab.WaitForRolesAsync("V,V,V", members);
         await lab.WaitForVotersAsync(primary, second, third);
-        Assert.Contains((await lab.RoleHistoryAsync())[0].Steps, s => s.Name == "assign" && s.Node == third && s.Detail.StartsWith("Spare -> Voter", StringComparison.Ordinal));
+        Assert.Contains(
+            (await lab.RoleHistoryAsync())[0].Steps,
+            s => s.Name == "assign" && s.Node == third && s.Detail.StartsWith("Spare -> Voter", StringComparison.Ordinal));
 
         // The configuration file does not name it.
         await RestartAsync(third, members);
@@ -68,6 +73,8 @@ public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
         await lab.StartAgentOfAsync(node);
         await lab.Cluster.WaitForNodesAsync(members, NodeCondition.Ready, TimeSpan.FromMinutes(3), null, Token);
         var after = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == node);
-        Assert.Equal((before.SystemIdentifier, before.Host, before.Port, before.Upstream), (after.SystemIdentifier, after.Host, after.Port, after.Upstream));
+        Assert.Equal(
+            (before.SystemIdentifier, before.Host, before.Port, before.Upstream),
+            (after.SystemIdentifier, after.Host, after.Port, after.Upstream));
     }
 }

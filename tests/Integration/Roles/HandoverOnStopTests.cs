@@ -20,7 +20,9 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
         var postmaster = lab.Postmaster(primary);
 
         // It waits for another operation, and for longer than the two seconds that other commands have after a signal.
-        await using (await lab.Store.AcquireLockAsync(new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("me@here", "a test"), TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(20), Token))
+        await using (await lab.Store.AcquireLockAsync(
+            new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("me@here", "a test"), TimeSpan.FromMinutes(1),
+            TimeSpan.FromSeconds(20), Token))
         {
             Assert.True(agent.Signal(UnixSignal.Terminate));
             await Task.Delay(TimeSpan.FromSeconds(4), Token);
@@ -33,7 +35,8 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
         var suspension = Assert.Single((await lab.Cluster.GetClusterAsync(Token)).SuspendedNodes);
         Assert.Equal((primary, $"agent of {primary}", true), (suspension.Name, suspension.Owner, suspension.HandsOver));
         Assert.Equal(MemberRole.Spare, (await lab.RolesAsync())!.Of(primary));
-        Assert.Equal("handover", (await lab.Cluster.GetHistoryAsync(Token)).First(r => r.Kind is not ("role" or "synchronous" or "failover")).Kind);
+        Assert.Equal(
+            "handover", (await lab.Cluster.GetHistoryAsync(Token)).First(r => r.Kind is not ("role" or "synchronous" or "failover")).Kind);
 
         // It was stopped for the failover and has followed since: that is another postmaster, and it runs on without its agent.
         Assert.False(postmaster.IsRunning);

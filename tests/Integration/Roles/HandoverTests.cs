@@ -20,7 +20,9 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
 
         Assert.Equal(["lock", "suspend", "role", "synchronous"], report.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => s.Name));
         var after = (await lab.RolesAsync())!;
-        Assert.Equal((MemberRole.Spare, 3, primary), (after.Of(node), after.Roles.Values.Count(r => r == MemberRole.Voter), await lab.PrimaryAsync()));
+        Assert.Equal(
+            (MemberRole.Spare, 3, primary),
+            (after.Of(node), after.Roles.Values.Count(r => r == MemberRole.Voter), await lab.PrimaryAsync()));
         Assert.DoesNotContain((await lab.RecordedAsync())!.InForce, p => p.Standbys.Contains(node));
 
         // Whoever has handed over has nothing left to give.
@@ -36,13 +38,15 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
     {
         var (primary, record) = await AtRestAsync();
         var node = record.Roles.First(r => r.Value == MemberRole.Voter && r.Key != primary).Key;
-        var request = new NodeSuspensionRequest { Node = node, HandsOver = true, Limit = TimeSpan.FromSeconds(1), Why = "it", Actor = "it@here" };
+        var request =
+            new NodeSuspensionRequest { Node = node, HandsOver = true, Limit = TimeSpan.FromSeconds(1), Why = "it", Actor = "it@here" };
         await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PrepareAsync(request with { Limit = TimeSpan.Zero }, Token));
         var operation = await lab.Cluster.PrepareAsync(request, Token);
 
         // Nobody has the lock to give while somebody else holds it.
         await using var held = await lab.Store.AcquireLockAsync(
-            new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("it@here", "another operation"), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token);
+            new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("it@here", "another operation"), TimeSpan.FromSeconds(60),
+            TimeSpan.FromSeconds(5), Token);
         var (report, suspension) = (await operation.RunAsync(null, Token), operation.Details);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.StepTimeout), (report.Outcome, report.ErrorReason));
@@ -63,7 +67,8 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
             var report = await lab.HandOverAsync(node);
             Assert.Equal(wasPrimary, report.Steps.Any(s => s.Name == "failover"));
             var roles = (await lab.RolesAsync())!;
-            Assert.Equal((MemberRole.Spare, 3, 1), (roles.Of(node), roles.Roles.Values.Count(r => r == MemberRole.Voter), roles.Roles.Values.Count(r => r == MemberRole.StandBy)));
+            Assert.Equal((MemberRole.Spare, 3, 1), (roles.Of(node), roles.Roles.Values.Count(r => r == MemberRole.Voter),
+                roles.Roles.Values.Count(r => r == MemberRole.StandBy)));
             Assert.NotEqual(node, await lab.PrimaryAsync());
 
             var before = lab.Postmaster(node);
@@ -87,6 +92,8 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         var primary = await lab.PrimaryAsync();
         return (primary, await lab.WaitForRolesAsync(
-            "three vote and two stream", r => r.Primary == primary && r.Roles.Values.Count(v => v == MemberRole.Voter) == 3 && r.Roles.Values.Count(v => v == MemberRole.StandBy) == 2));
+            "three vote and two stream",
+            r => r.Primary == primary && r.Roles.Values.Count(v => v == MemberRole.Voter) == 3
+                && r.Roles.Values.Count(v => v == MemberRole.StandBy) == 2));
     }
 }

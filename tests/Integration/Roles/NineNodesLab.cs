@@ -2,7 +2,9 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Nine nodes, of which as many are members as a test asks for. Rounds are so far apart that what is seen to happen has happened at once.</summary>
+/// <summary>
+/// Nine nodes, of which as many are members as a test asks for. Rounds are so far apart that what is seen to happen has happened at once.
+/// </summary>
 public sealed class NineNodesLab : ClusterLab
 {
     private static readonly TimeSpan Budget = TimeSpan.FromMinutes(5);
@@ -20,8 +22,8 @@ public sealed class NineNodesLab : ClusterLab
     };
 
     /// <summary>
-    /// Whatever a test before has left: pg01 leads, there are as many members as roles, in failure domains of their place and of weight 0, all of them stream, and they have these roles, which the leader
-    /// leaves as they are.
+    /// Whatever a test before has left: pg01 leads, there are as many members as roles, in failure domains of their place and of weight 0,
+    /// all of them stream, and they have these roles, which the leader leaves as they are.
     /// </summary>
     /// <param name="roles">The role of each member, by name: V, S or P.</param>
     /// <param name="domain">The failure domain of the member at a place, from 1.</param>

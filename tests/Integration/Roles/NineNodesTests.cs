@@ -5,8 +5,9 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Who gets the role of a node that leaves or is lost, with six to nine members. A voter is the primary or a synchronous standby, a non-voting standby streams and no commit waits for it, a spare does neither by
-/// its role. Higher weights are preferred here, so that those of the specification stand with the other sign.
+/// Who gets the role of a node that leaves or is lost, with six to nine members. A voter is the primary or a synchronous standby, a
+/// non-voting standby streams and no commit waits for it, a spare does neither by its role. Higher weights are preferred here, so that
+/// those of the specification stand with the other sign.
 /// </summary>
 [Collection<ManyNodesGroup>]
 [Trait("Run", "all")]
@@ -57,8 +58,8 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
             await lab.SetAsync(new SetNodeRequest { Name = node, FailureDomain = place > 5 ? "zone1" : "zone0", Weight = place });
         }
 
-        // Every change before was a round of its own, and on a busy machine the last one may still be to come. Commits wait for the voters of the other failure domain alone, where there
-        // are enough of them.
+        // Every change before was a round of its own, and on a busy machine the last one may still be to come. Commits wait for the voters
+        // of the other failure domain alone, where there are enough of them.
         var seen = "";
         try
         {
@@ -68,8 +69,10 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
                 {
                     var (roles, list) = (await lab.RolesAsync(), await lab.ListOfAsync("pg01"));
                     seen = $"{roles!.ToJson()}, {list.Text}";
-                    string[] voters = [.. roles.Roles.Where(r => r.Value == MemberRole.Voter).Select(r => r.Key).Order(StringComparer.Ordinal)];
-                    return voters is ["pg01", "pg02" or "pg03" or "pg04" or "pg05", var elsewhere and ("pg06" or "pg07" or "pg08")] && list.Standbys.SequenceEqual([elsewhere])
+                    string[] voters =
+                        [.. roles.Roles.Where(r => r.Value == MemberRole.Voter).Select(r => r.Key).Order(StringComparer.Ordinal)];
+                    return voters is ["pg01", "pg02" or "pg03" or "pg04" or "pg05", var elsewhere and ("pg06" or "pg07" or "pg08")]
+                        && list.Standbys.SequenceEqual([elsewhere])
                         && roles.Roles.Values.Count(r => r == MemberRole.StandBy) == 3;
                 },
                 TimeSpan.FromMinutes(3));

@@ -4,7 +4,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Roles in mode protection, where nobody is dropped. The other modes differ from the specification there: see <see cref="RoleLoopTests"/>.</summary>
+/// <summary>
+/// Roles in mode protection, where nobody is dropped. The other modes differ from the specification there: see <see cref="RoleLoopTests"/>.
+/// </summary>
 [Trait("Run", "all")]
 public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixture<FourProtectedNodesLab>
 {
@@ -16,7 +18,8 @@ public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixtu
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         var primary = await lab.PrimaryAsync();
         string[] nodes = [primary, .. lab.Config.Nodes.Select(n => n.Name).Where(n => n != primary)];
-        var roles = await lab.WaitForRolesAsync("three vote and one streams", r => r.Primary == primary && r.Roles.Values.Count(v => v == MemberRole.Voter) == 3 && r.Roles.Values.Contains(MemberRole.StandBy));
+        var roles = await lab.WaitForRolesAsync("three vote and one streams", r =>
+            r.Primary == primary && r.Roles.Values.Count(v => v == MemberRole.Voter) == 3 && r.Roles.Values.Contains(MemberRole.StandBy));
         var (voter, standBy) = (nodes.Last(n => roles.Of(n) == MemberRole.Voter), nodes.Single(n => roles.Of(n) == MemberRole.StandBy));
         using (lab.Lose(standBy))
         {
@@ -39,5 +42,6 @@ public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixtu
     }
 
     private Task UntilOfflineAsync(params string[] nodes) => Poll.UntilAsync($"{string.Join(" and ", nodes)} are offline", async () =>
-        (await lab.Cluster.AdjustRolesAsync(new RoleAdjustmentRequest { PlanOnly = true, Actor = "it@here" }, Token)).Members.Where(m => !m.IsOnline).Select(m => m.Node).ToHashSet(StringComparer.Ordinal).SetEquals(nodes));
+        (await lab.Cluster.AdjustRolesAsync(new RoleAdjustmentRequest { PlanOnly = true, Actor = "it@here" }, Token)).Members
+            .Where(m => !m.IsOnline).Select(m => m.Node).ToHashSet(StringComparer.Ordinal).SetEquals(nodes));
 }

@@ -11,7 +11,8 @@ namespace PgCluster.Tests.Integration.Roles;
 internal static class RoleLabs
 {
     /// <summary>What stands on record; null when nothing does.</summary>
-    public static async Task<RoleRecord?> RolesAsync(this ClusterLab lab) => RoleRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Roles, ClusterLab.Token))?.Value);
+    public static async Task<RoleRecord?> RolesAsync(this ClusterLab lab) =>
+        RoleRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Roles, ClusterLab.Token))?.Value);
 
     /// <summary>Until the roles are like this; what they are then.</summary>
     public static async Task<RoleRecord> WaitForRolesAsync(this ClusterLab lab, string what, Func<RoleRecord, bool> areThey)
@@ -19,7 +20,8 @@ internal static class RoleLabs
         RoleRecord? record = null;
         try
         {
-            await Poll.UntilAsync(what, async () => (record = await lab.RolesAsync()) is not null && areThey(record), TimeSpan.FromSeconds(120));
+            await Poll.UntilAsync(
+                what, async () => (record = await lab.RolesAsync()) is not null && areThey(record), TimeSpan.FromSeconds(120));
         }
         catch (TimeoutException e)
         {
@@ -33,14 +35,22 @@ internal static class RoleLabs
     /// <param name="lab">The cluster.</param>
     /// <param name="roles">The roles.</param>
     /// <param name="nodes">The nodes in the order of the roles; by name when null.</param>
-    public static Task<RoleRecord> WaitForRolesAsync(this ClusterLab lab, string roles, IReadOnlyList<string>? nodes = null) => lab.WaitForRolesAsync(
-        $"the roles are {roles}", r => Shown(r, nodes ?? [.. r.Roles.Keys.Order(StringComparer.Ordinal)]) == roles && r.Roles.Count == roles.Split(',').Length);
+    public static Task<RoleRecord> WaitForRolesAsync(this ClusterLab lab, string roles, IReadOnlyList<string>? nodes = null) =>
+        lab.WaitForRolesAsync(
+            $"the roles are {roles}",
+            r => Shown(r, nodes ?? [.. r.Roles.Keys.Order(StringComparer.Ordinal)]) == roles && r.Roles.Count == roles.Split(',').Length);
 
-    /// <summary>Puts roles on record, as they are decided for members that are all online, and returns when the leader leaves them as they are and commits wait for the voters.</summary>
+    /// <summary>
+    /// Puts roles on record, as they are decided for members that are all online, and returns when the leader leaves them as they are and
+    /// commits wait for the voters.
+    /// </summary>
     public static async Task SettleAsync(this ClusterLab lab, string primary, string roles)
     {
-        var (letters, names) = (roles.Split(','), (await lab.Cluster.GetNodesAsync(ClusterLab.Token)).Select(n => n.Name).Order(StringComparer.Ordinal));
-        var record = new RoleRecord(primary, names.Zip(letters).ToDictionary(n => n.First, n => RoleOf(n.Second), StringComparer.Ordinal), TimeProvider.System.GetUtcNow());
+        var (letters, names) =
+            (roles.Split(','), (await lab.Cluster.GetNodesAsync(ClusterLab.Token)).Select(n => n.Name).Order(StringComparer.Ordinal));
+        var record = new RoleRecord(
+            primary, names.Zip(letters).ToDictionary(n => n.First, n => RoleOf(n.Second), StringComparer.Ordinal),
+            TimeProvider.System.GetUtcNow());
         RolePlan? plan = null;
         try
         {
@@ -54,8 +64,10 @@ internal static class RoleLabs
                     }
 
                     // One that was away is offline for some seconds more.
-                    plan = await lab.Cluster.AdjustRolesAsync(new RoleAdjustmentRequest { PlanOnly = true, Actor = "it@here" }, ClusterLab.Token);
-                    return plan.Changes.Count == 0 && plan.Members.All(m => m.IsOnline) && (await lab.RolesAsync())!.Says(primary, record.Roles);
+                    plan = await lab.Cluster.AdjustRolesAsync(
+                        new RoleAdjustmentRequest { PlanOnly = true, Actor = "it@here" }, ClusterLab.Token);
+                    return plan.Changes.Count == 0 && plan.Members.All(m => m.IsOnline)
+                        && (await lab.RolesAsync())!.Says(primary, record.Roles);
                 },
                 TimeSpan.FromMinutes(3));
         }
@@ -64,17 +76,21 @@ internal static class RoleLabs
             throw new TimeoutException($"{e.Message} Last seen: {(plan is null ? null : RolePlanJson.ToJson(plan))}", e);
         }
 
-        await lab.WaitForVotersAsync(primary, [.. record.Roles.Where(r => r.Value == MemberRole.Voter && r.Key != primary).Select(r => r.Key)]);
+        await lab.WaitForVotersAsync(
+            primary, [.. record.Roles.Where(r => r.Value == MemberRole.Voter && r.Key != primary).Select(r => r.Key)]);
     }
 
     /// <summary>Until the commits of a primary wait for these standbys and no other.</summary>
-    public static Task WaitForVotersAsync(this ClusterLab lab, string primary, params IReadOnlyList<string> standbys) => lab.WaitForListAsync(
-        primary, $"commits wait for {string.Join(" and ", standbys)}", l => l.Standbys.Order(StringComparer.Ordinal).SequenceEqual(standbys.Order(StringComparer.Ordinal)));
+    public static Task WaitForVotersAsync(this ClusterLab lab, string primary, params IReadOnlyList<string> standbys) =>
+        lab.WaitForListAsync(
+            primary, $"commits wait for {string.Join(" and ", standbys)}",
+            l => l.Standbys.Order(StringComparer.Ordinal).SequenceEqual(standbys.Order(StringComparer.Ordinal)));
 
     /// <summary>A node gives its role away, and is a spare that can be stopped.</summary>
     public static async Task<OperationReport> HandOverAsync(this ClusterLab lab, string node)
     {
-        var request = new NodeSuspensionRequest { Node = node, HandsOver = true, Limit = TimeSpan.FromMinutes(2), Why = "it", Actor = "it@here" };
+        var request =
+            new NodeSuspensionRequest { Node = node, HandsOver = true, Limit = TimeSpan.FromMinutes(2), Why = "it", Actor = "it@here" };
         var operation = await lab.Cluster.PrepareAsync(request, ClusterLab.Token);
         var (report, suspension) = (await operation.RunAsync(null, ClusterLab.Token), operation.Details);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
@@ -107,7 +123,8 @@ internal static class RoleLabs
             Timeout = TimeSpan.FromMinutes(3),
             Actor = "it@here",
         };
-        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token))).RunAsync(null, ClusterLab.Token);
+        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token)))
+            .RunAsync(null, ClusterLab.Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
@@ -115,14 +132,16 @@ internal static class RoleLabs
     public static async Task RemoveAsync(this ClusterLab lab, string node)
     {
         var request = new RemoveNodeRequest { Name = node, Actor = "it@here" };
-        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token))).RunAsync(null, ClusterLab.Token);
+        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token)))
+            .RunAsync(null, ClusterLab.Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
     /// <summary>Changes what the cluster knows of a node while it serves.</summary>
     public static async Task SetAsync(this ClusterLab lab, SetNodeRequest request)
     {
-        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token))).RunAsync(null, ClusterLab.Token);
+        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token)))
+            .RunAsync(null, ClusterLab.Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 

@@ -8,8 +8,9 @@ using PgCluster.Tests.Integration.Failover;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Seven nodes of which one or two are stopped or killed and come back, again and again: three vote, three are non-voting standbys and one is a spare each time, all of them stream, and no commit is lost. How long that
-/// takes is in the test's output, and nothing is asserted about it.
+/// Seven nodes of which one or two are stopped or killed and come back, again and again: three vote, three are non-voting standbys and one
+/// is a spare each time, all of them stream, and no commit is lost. How long that takes is in the test's output, and nothing is asserted
+/// about it.
 /// </summary>
 [Collection<ManyNodesGroup>]
 [Trait("Run", "soak")]
@@ -35,14 +36,21 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
     }
 
-    /// <summary>So many rounds, each of which loses those whom it is about: L is the leader, V another voter, S a non-voting standby and P the spare.</summary>
+    /// <summary>
+    /// So many rounds, each of which loses those whom it is about: L is the leader, V another voter, S a non-voting standby and P the
+    /// spare.
+    /// </summary>
     private async Task RepeatAsync(int rounds, Func<IReadOnlyList<string>, Task> loseAsync, params string[] whom)
     {
         for (var i = 0; i < rounds; i++)
         {
             var (primary, record) = await AtRestAsync();
             var letters = whom[i % whom.Length];
-            string[] nodes = [.. letters.Select(l => record.Roles.Keys.Order(StringComparer.Ordinal).First(n => l == 'L' ? n == primary : n != primary && record.Of(n) == RoleOf(l)))];
+            string[] nodes =
+            [
+                .. letters.Select(l => record.Roles.Keys.Order(StringComparer.Ordinal)
+                    .First(n => l == 'L' ? n == primary : n != primary && record.Of(n) == RoleOf(l)))
+            ];
             var clock = Stopwatch.StartNew();
             await loseAsync(nodes);
             var lost = clock.Elapsed;
@@ -62,7 +70,9 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
             await AtRestAsync();
             TestContext.Current.TestOutputHelper?.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{loseAsync.Method.Name} {letters} ({string.Join(", ", nodes)}): gone after {lost.TotalSeconds:0.0} s, roles at rest {(without - lost).TotalSeconds:0.0} s later, all back {(clock.Elapsed - without).TotalSeconds:0.0} s after their start"));
+                $"{loseAsync.Method.Name} {letters} ({string.Join(", ", nodes)}): gone after {lost.TotalSeconds:0.0} s, "
+                    + $"roles at rest {(without - lost).TotalSeconds:0.0} s later, all back {(clock.Elapsed - without).TotalSeconds:0.0} s "
+                    + $"after their start"));
         }
     }
 
@@ -102,8 +112,10 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
     {
         await lab.WaitUntilSoundAsync(Budget);
         var primary = await lab.PrimaryAsync();
-        var roles = await lab.WaitForRolesAsync("three vote, three are non-voting standbys and one is a spare", r => r.Primary == primary && IsAtRest(r, []));
-        await lab.WaitForVotersAsync(primary, [.. roles.Roles.Where(r => r.Value == MemberRole.Voter && r.Key != primary).Select(r => r.Key)]);
+        var roles = await lab.WaitForRolesAsync(
+            "three vote, three are non-voting standbys and one is a spare", r => r.Primary == primary && IsAtRest(r, []));
+        await lab.WaitForVotersAsync(
+            primary, [.. roles.Roles.Where(r => r.Value == MemberRole.Voter && r.Key != primary).Select(r => r.Key)]);
         return (primary, roles);
     }
 
@@ -117,5 +129,6 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
             && away.All(n => record.Of(n) != MemberRole.Voter);
     }
 
-    private static MemberRole RoleOf(char letter) => letter switch { 'V' => MemberRole.Voter, 'S' => MemberRole.StandBy, _ => MemberRole.Spare };
+    private static MemberRole RoleOf(char letter) =>
+        letter switch { 'V' => MemberRole.Voter, 'S' => MemberRole.StandBy, _ => MemberRole.Spare };
 }

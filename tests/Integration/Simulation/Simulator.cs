@@ -7,7 +7,8 @@ internal static class Simulator
     public static async Task<string> RunAsync(params string[] arguments)
     {
         var program = new ProgramCommand(Path.Combine(AppContext.BaseDirectory, "PgCluster.Tests.Simulation"), arguments);
-        var result = await ProgramRunner.RunAsync(program, TimeSpan.FromHours(6), TimeProvider.System, TestContext.Current.CancellationToken);
+        var result = await ProgramRunner.RunAsync(
+            program, TimeSpan.FromHours(6), TimeProvider.System, TestContext.Current.CancellationToken);
         Assert.True(result.ExitCode == 0, string.Join('\n', $"{result.Output}{result.Error}".Split('\n').TakeLast(400)));
         return result.Output;
     }

@@ -33,7 +33,8 @@ public sealed class ArrivalTests(PublishingServers servers)
 
     [Theory]
     [InlineData("view public.turnover", "CREATE OR REPLACE VIEW turnover AS SELECT id, name, 0::bigint AS sum FROM customers")]
-    [InlineData("function public.touch()", "CREATE OR REPLACE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END'")]
+    [InlineData(
+        "function public.touch()", "CREATE OR REPLACE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END'")]
     [InlineData("constraint orders_customer_fkey on public.orders", "ALTER TABLE orders DROP CONSTRAINT orders_customer_fkey")]
     [InlineData("index public.large", "DROP INDEX large; CREATE INDEX large ON orders (total) WHERE total BETWEEN 100 AND 998 AND id > 0")]
     [InlineData("trigger touch on public.orders", "ALTER TABLE orders DISABLE TRIGGER touch")]
@@ -55,7 +56,8 @@ public sealed class ArrivalTests(PublishingServers servers)
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, Shop);
         move.Options = move.Options with { Verify = SwitchoverVerify.Sample };
 
-        var report = await move.RunAsync(before: "analyze", meanwhile: () => move.OnTargetAsync("UPDATE orders SET total = 11 WHERE id = 1"));
+        var report = await move.RunAsync(
+            before: "analyze", meanwhile: () => move.OnTargetAsync("UPDATE orders SET total = 11 WHERE id = 1"));
 
         Assert.Equal(Reason.VerificationFailed, report.ErrorReason);
         Assert.Contains("public.orders", report.Error, StringComparison.Ordinal);
@@ -73,7 +75,9 @@ public sealed class ArrivalTests(PublishingServers servers)
 
         await move.SucceedAsync(before: "fence", meanwhile: () => move.OnSourceAsync(@"INSERT INTO 表 VALUES (E'\xad\xf1', E'\xad\xf0')"));
 
-        Assert.Equal("{adf0adf1,adf1adf0}", await move.OfTargetAsync("ARRAY (SELECT encode(convert_to(鍵 || v, 'EUC_JP'), 'hex') FROM 表 ORDER BY 1)"));
+        Assert.Equal(
+            "{adf0adf1,adf1adf0}",
+            await move.OfTargetAsync("ARRAY (SELECT encode(convert_to(鍵 || v, 'EUC_JP'), 'hex') FROM 表 ORDER BY 1)"));
     }
 
     [Theory]
@@ -94,7 +98,8 @@ public sealed class ArrivalTests(PublishingServers servers)
 
         Assert.Equal("Kontract", await move.OfTargetAsync("convert_from(lo_get(9001), 'UTF8')"));
         Assert.Equal("{9001,9003,9004,9005}", await move.OfTargetAsync("ARRAY (SELECT oid FROM pg_largeobject_metadata ORDER BY 1)"));
-        await move.OnTargetAsync("SELECT lo_put(9005, 4, 'r'), lo_unlink(9003), lo_from_bytea(9006, 'new'); REVOKE ALL ON LARGE OBJECT 9001 FROM PUBLIC");
+        await move.OnTargetAsync(
+            "SELECT lo_put(9005, 4, 'r'), lo_unlink(9003), lo_from_bytea(9006, 'new'); REVOKE ALL ON LARGE OBJECT 9001 FROM PUBLIC");
         await move.SucceedAsync(rollback: true);
         await move.AssertSameDumpsAsync();
     }
@@ -128,9 +133,11 @@ public sealed class ArrivalTests(PublishingServers servers)
     [Fact]
     public async Task A_deferrable_primary_key_is_called_by_its_name()
     {
-        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, "CREATE TABLE t (id int PRIMARY KEY DEFERRABLE)");
+        await using var move = await Move.CreateAsync(
+            servers, SwitchoverEngine.Changelog, "CREATE TABLE t (id int PRIMARY KEY DEFERRABLE)");
 
-        Assert.Contains("public.t (its primary key is deferrable)", (await move.CheckAsync())["ChangelogKeys"].Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "public.t (its primary key is deferrable)", (await move.CheckAsync())["ChangelogKeys"].Evidence, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -196,7 +203,8 @@ public sealed class ArrivalTests(PublishingServers servers)
     public async Task A_large_object_that_is_written_during_the_cutover_is_named()
     {
         await using var move = await Move.CreateAsync(
-            servers, SwitchoverEngine.Changelog, "CREATE TABLE t (id int PRIMARY KEY); SELECT lo_from_bytea(9001, 'a'), lo_from_bytea(9002, 'b')");
+            servers, SwitchoverEngine.Changelog,
+            "CREATE TABLE t (id int PRIMARY KEY); SELECT lo_from_bytea(9001, 'a'), lo_from_bytea(9002, 'b')");
 
         var report = await move.RunAsync(before: "flip", meanwhile: () => move.OnSourceAsync("SELECT lo_put(9002, 0, 'late')"));
 
@@ -217,7 +225,8 @@ public sealed class ArrivalTests(PublishingServers servers)
 
         var report = await move.SucceedAsync();
 
-        Assert.Contains("index public.large: missing on the target", report.Steps.Single(s => s.Name == "compare").Detail, StringComparison.Ordinal);
+        Assert.Contains(
+            "index public.large: missing on the target", report.Steps.Single(s => s.Name == "compare").Detail, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -255,6 +264,7 @@ public sealed class ArrivalTests(PublishingServers servers)
         return move;
 
         string Owning(string role) =>
-            $"CREATE ROLE {role} LOGIN; GRANT SET ON PARAMETER session_replication_role TO {role}; ALTER DATABASE {move.Name} OWNER TO {role}";
+            $"CREATE ROLE {role} LOGIN; GRANT SET ON PARAMETER session_replication_role TO {role}; "
+                + $"ALTER DATABASE {move.Name} OWNER TO {role}";
     }
 }

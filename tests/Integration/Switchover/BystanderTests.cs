@@ -15,7 +15,8 @@ public sealed class BystanderTests(PublishingServers servers)
     [Fact]
     public async Task A_publication_of_all_tables_is_refused_before_anything_is_written()
     {
-        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, Table + "CREATE PUBLICATION everything FOR ALL TABLES");
+        await using var move = await Move.CreateAsync(
+            servers, SwitchoverEngine.Changelog, Table + "CREATE PUBLICATION everything FOR ALL TABLES");
         await move.OnSourceAsync($"SELECT pg_create_logical_replication_slot('{move.Name}', 'pgoutput')");
 
         var refusal = await Assert.ThrowsAsync<PgClusterException>(move.DefineAsync);
@@ -33,7 +34,8 @@ public sealed class BystanderTests(PublishingServers servers)
     {
         const string Roles = Owner + "DO 'BEGIN CREATE ROLE nightly LOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END';";
         await servers.Target.ExecuteAsync(Roles);
-        await using var move = await Move.CreateAsync(servers, engine, Roles + Table + "ALTER TABLE t OWNER TO shop; GRANT SELECT ON t, t_id_seq TO nightly");
+        await using var move = await Move.CreateAsync(
+            servers, engine, Roles + Table + "ALTER TABLE t OWNER TO shop; GRANT SELECT ON t, t_id_seq TO nightly");
         await move.OnSourceAsync($"ALTER DATABASE {move.Name} OWNER TO shop");
 
         await move.DefineAsync();
@@ -53,7 +55,8 @@ public sealed class BystanderTests(PublishingServers servers)
             foreach (var role in (string[])["shop", "nightly"])
             {
                 var dump = new ProgramCommand(Path.Combine(server.Binaries, "pg_dump"), [SwitchoverServers.Uri(server, move.Name, role)]);
-                var (code, _, error) = await ProgramRunner.RunAsync(dump, Poll.Budget, TimeProvider.System, TestContext.Current.CancellationToken);
+                var (code, _, error) = await ProgramRunner.RunAsync(
+                    dump, Poll.Budget, TimeProvider.System, TestContext.Current.CancellationToken);
                 Assert.True(code == 0, error);
             }
         }
@@ -107,7 +110,8 @@ public sealed class BystanderTests(PublishingServers servers)
         await move.SucceedAsync(rollback: true);
         await RowsAsync("2");
 
-        Task RowsAsync(string count) => Poll.UntilAsync("the rows arrive", async () => await move.OfSourceAsync("SELECT count(*) FROM prices") == count);
+        Task RowsAsync(string count) =>
+            Poll.UntilAsync("the rows arrive", async () => await move.OfSourceAsync("SELECT count(*) FROM prices") == count);
     }
 
     [Fact]
@@ -135,7 +139,8 @@ public sealed class BystanderTests(PublishingServers servers)
         Assert.Equal("{3,151,8,-3}", await move.OfSourceAsync(next));
         await move.OnSourceAsync("SET ROLE shop; SELECT lo_from_bytea(0, 'kept')");
 
-        async Task<string> RefusalAsync(string sql) => (await Assert.ThrowsAsync<PostgresException>(() => move.OnSourceAsync(sql))).SqlState;
+        async Task<string> RefusalAsync(string sql) =>
+            (await Assert.ThrowsAsync<PostgresException>(() => move.OnSourceAsync(sql))).SqlState;
     }
 
     [Fact]

@@ -10,12 +10,16 @@ public sealed class CatalogReaderTests(SwitchoverServers servers)
     [Fact]
     public async Task SW_Catalog_reads_keys_columns_partitions_and_rules_of_any_shape()
     {
-        var options = await servers.CreateAsync(Schemas.Hard + "CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.own (id int)");
+        var options = await servers.CreateAsync(
+            Schemas.Hard + "CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.own (id int)");
         await using var databases = SwitchoverServers.Open(options);
         var catalog = await CatalogReader.ReadAsync(databases.Source, options, Token);
 
         Assert.Equal(
-            ["Odd \"Shop\".Order Line", "public.a", "public.b", "public.fleeting", "public.item", "public.no_key", "public.part 2 rest", "public.part_1"],
+            [
+                "Odd \"Shop\".Order Line", "public.a", "public.b", "public.fleeting", "public.item", "public.no_key", "public.part 2 rest",
+                "public.part_1"
+            ],
             catalog.Tables.Select(t => t.Name.ToString()).Order(StringComparer.Ordinal));
         Assert.Equal(["public.part", "public.part_2"], catalog.Parents.Select(p => p.ToString()));
 
@@ -23,7 +27,10 @@ public sealed class CatalogReaderTests(SwitchoverServers servers)
         Assert.Equal(["line", "Order"], line.Key);
         Assert.Equal(["Order", "line", "Net Price", "feeling", "note"], line.CopiedColumns.Select(c => c.Name));
         Assert.Equal(
-            [("bigint", true), ("smallint", true), ("numeric(10,2)", true), ("numeric(10,2)", false), ("public.mood", false), ("text", false)],
+            [
+                ("bigint", true), ("smallint", true), ("numeric(10,2)", true), ("numeric(10,2)", false), ("public.mood", false),
+                ("text", false)
+            ],
             line.Columns.Select(c => (c.Type, c.NotNull)));
         Assert.Equal(("C", true, true), (line.Columns[5].Collation, line.Columns[3].Generated, line.Binary));
         Assert.Equal("0", line.Columns[2].Default);
@@ -73,7 +80,8 @@ public sealed class CatalogReaderTests(SwitchoverServers servers)
         Assert.Empty(odd.ForeignKeys);
 
         var rest = await CatalogReader.ReadAsync(
-            databases.Source, options with { Schemas = ["public"], ExcludedTables = ["public.part*", "public.a_b", "public.?", "*.no_key"] }, Token);
+            databases.Source,
+            options with { Schemas = ["public"], ExcludedTables = ["public.part*", "public.a_b", "public.?", "*.no_key"] }, Token);
         Assert.Equal(["axb", "fleeting", "item"], rest.Tables.Select(t => t.Name.Name));
     }
 

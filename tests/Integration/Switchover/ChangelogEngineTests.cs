@@ -40,11 +40,14 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
         await engine.TurnAsync(Token);
         Assert.Equal(0, await TwoDatabases.ScalarAsync<long>(two.Target, "SELECT count(*) FROM pgcluster_switchover.change_log"));
         await engine.FlowBackAsync(Token);
-        Assert.Equal(0, await TwoDatabases.ScalarAsync<long>(two.Source, "SELECT count(*) FROM pg_trigger WHERE tgname LIKE '%pgcluster%'"));
+        Assert.Equal(
+            0, await TwoDatabases.ScalarAsync<long>(two.Source, "SELECT count(*) FROM pg_trigger WHERE tgname LIKE '%pgcluster%'"));
 
-        // The application is on the new database now. Identity columns go on there where sequences were put, which is not this engine's business.
+        // The application is on the new database now. Identity columns go on there where sequences were put, which is not this engine's
+        // business.
         await TwoDatabases.ExecuteAsync(two.Target, "SELECT setval('employee_id_seq', 100000), setval('audit_id_seq', 100000)");
-        await using var back = new ChangelogEngine(two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System);
+        await using var back = new ChangelogEngine(
+            two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System);
         await using (var load = new SwitchoverLoad(two.Target, seed: 77))
         {
             await CommittedAsync(load, 500);
@@ -66,7 +69,8 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     [Fact]
     public async Task A_row_inserted_updated_and_deleted_between_syncs_leaves_nothing_and_an_exchanged_key_both_rows()
     {
-        await using var two = await TwoDatabases.CreateAsync(server, Simple, "INSERT INTO item SELECT g, g::text FROM generate_series(1, 10) g");
+        await using var two = await TwoDatabases.CreateAsync(
+            server, Simple, "INSERT INTO item SELECT g, g::text FROM generate_series(1, 10) g");
         await using var engine = Engine(two, Guid.NewGuid());
         await engine.TrackAsync(Token);
         await engine.CopyAsync(_nobody, Token);
@@ -77,7 +81,9 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
             """);
         await engine.DrainAsync(Token);
         await two.AssertEqualAsync();
-        Assert.Equal("2,1,again", await TwoDatabases.ScalarAsync<string>(two.Target, "SELECT string_agg(v, ',' ORDER BY id) FROM item WHERE id < 4"));
+        Assert.Equal(
+            "2,1,again",
+            await TwoDatabases.ScalarAsync<string>(two.Target, "SELECT string_agg(v, ',' ORDER BY id) FROM item WHERE id < 4"));
     }
 
     [Fact]
@@ -86,31 +92,38 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
         const string Table = """
             CREATE TABLE test (foo text, id integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY, bar numeric, doubled numeric GENERATED ALWAYS AS (bar * 2) STORED)
             """;
-        await using var two = await TwoDatabases.CreateAsync(server, Table, "INSERT INTO test (foo, bar) SELECT 'old', g FROM generate_series(1, 3) g");
+        await using var two = await TwoDatabases.CreateAsync(
+            server, Table, "INSERT INTO test (foo, bar) SELECT 'old', g FROM generate_series(1, 3) g");
         await using var engine = Engine(two, Guid.NewGuid());
         await engine.TrackAsync(Token);
         await engine.CopyAsync(_nobody, Token);
         await TwoDatabases.ExecuteAsync(
-            two.Source, "UPDATE test SET foo = 'new' WHERE id = 1; UPDATE test SET bar = NULL WHERE id = 2; INSERT INTO test (foo, bar) VALUES ('more', 4.50)");
+            two.Source,
+            "UPDATE test SET foo = 'new' WHERE id = 1; UPDATE test SET bar = NULL WHERE id = 2; INSERT INTO test (foo, "
+                + "bar) VALUES ('more', 4.50)");
         await engine.DrainAsync(Token);
         Assert.Equal(
             "1 new 1 2, 2 old - -, 3 old 3 6, 4 more 4.50 9.00",
             await TwoDatabases.ScalarAsync<string>(
                 two.Target,
-                "SELECT string_agg(concat_ws(' ', id, foo, coalesce(bar::text, '-'), coalesce(doubled::text, '-')), ', ' ORDER BY id) FROM test"));
+                "SELECT string_agg(concat_ws(' ', id, foo, coalesce(bar::text, '-'), coalesce(doubled::text, '-')), ', "
+                    + "' ORDER BY id) FROM test"));
     }
 
     [Fact]
     public async Task A_sync_whose_log_was_not_purged_is_applied_again_without_harm()
     {
-        await using var two = await TwoDatabases.CreateAsync(server, Simple, "INSERT INTO item SELECT g, 'old' FROM generate_series(1, 100) g");
+        await using var two = await TwoDatabases.CreateAsync(
+            server, Simple, "INSERT INTO item SELECT g, 'old' FROM generate_series(1, 100) g");
         await using var engine = Engine(two, Guid.NewGuid());
         await engine.TrackAsync(Token);
         await engine.CopyAsync(_nobody, Token);
-        await TwoDatabases.ExecuteAsync(two.Source, "DELETE FROM item WHERE id = 1; TRUNCATE item; INSERT INTO item VALUES (1, 'a'), (2, 'b')");
+        await TwoDatabases.ExecuteAsync(
+            two.Source, "DELETE FROM item WHERE id = 1; TRUNCATE item; INSERT INTO item VALUES (1, 'a'), (2, 'b')");
 
         // As a kill between the target's commit and the source's leaves it.
-        await TwoDatabases.ExecuteAsync(two.Source, "CREATE TABLE pgcluster_switchover.kept AS SELECT * FROM pgcluster_switchover.change_log");
+        await TwoDatabases.ExecuteAsync(
+            two.Source, "CREATE TABLE pgcluster_switchover.kept AS SELECT * FROM pgcluster_switchover.change_log");
         await engine.DrainAsync(Token);
         await two.AssertEqualAsync();
         await TwoDatabases.ExecuteAsync(
@@ -149,12 +162,14 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
         await using var second = Engine(two, run);
         Assert.Contains("0 of them from now on", await second.TrackAsync(Token), StringComparison.Ordinal);
         await second.CopyAsync(_nobody, Token);
-        Assert.Equal(written, await TwoDatabases.ScalarAsync<string>(two.Target, "SELECT xmin::text || ctid::text FROM item WHERE id = 20000"));
+        Assert.Equal(
+            written, await TwoDatabases.ScalarAsync<string>(two.Target, "SELECT xmin::text || ctid::text FROM item WHERE id = 20000"));
         await second.DrainAsync(Token);
         await two.AssertEqualAsync();
 
         // What was copied counts only as long as every change since was kept.
-        await TwoDatabases.ExecuteAsync(two.Source, "ALTER TABLE item DISABLE TRIGGER ALL; UPDATE item SET v = 'unseen'; ALTER TABLE item ENABLE TRIGGER ALL");
+        await TwoDatabases.ExecuteAsync(
+            two.Source, "ALTER TABLE item DISABLE TRIGGER ALL; UPDATE item SET v = 'unseen'; ALTER TABLE item ENABLE TRIGGER ALL");
         var lost = await Assert.ThrowsAsync<PgClusterException>(() => second.DrainAsync(Token));
         Assert.Equal(Reason.PreflightFailed, lost.Reason);
         Assert.Contains("public.item", lost.Message, StringComparison.Ordinal);
@@ -170,7 +185,8 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     [Fact]
     public async Task A_sync_keeps_no_lock_on_a_table_it_has_read()
     {
-        await using var two = await TwoDatabases.CreateAsync(server, $"{Simple}; CREATE TABLE other (id integer PRIMARY KEY, v text)", "SELECT 1");
+        await using var two = await TwoDatabases.CreateAsync(
+            server, $"{Simple}; CREATE TABLE other (id integer PRIMARY KEY, v text)", "SELECT 1");
         await using var engine = Engine(two, Guid.NewGuid());
         await engine.TrackAsync(Token);
         await engine.CopyAsync(_nobody, Token);
@@ -220,7 +236,8 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     [Fact]
     public async Task Tables_without_a_key_are_refused_by_name_and_nothing_is_made()
     {
-        await using var two = await TwoDatabases.CreateAsync(server, $"{Simple}; CREATE TABLE keyless (v text); CREATE TABLE also (v text)", "SELECT 1");
+        await using var two = await TwoDatabases.CreateAsync(
+            server, $"{Simple}; CREATE TABLE keyless (v text); CREATE TABLE also (v text)", "SELECT 1");
         await using var engine = Engine(two, Guid.NewGuid());
         var refused = await Assert.ThrowsAsync<PgClusterException>(() => engine.TrackAsync(Token));
         Assert.Equal(Reason.PreflightFailed, refused.Reason);
@@ -248,7 +265,8 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
             TargetUri = two.Options.TargetUri.Replace("postgres@", "owner_only@", StringComparison.Ordinal),
         };
         await using var databases = new SwitchoverDatabases(options.SourceUri, options.TargetUri, "test", "test");
-        await using var engine = new ChangelogEngine(databases, options, Guid.NewGuid(), following: false, new OwnTransaction(databases.Source), TimeProvider.System);
+        await using var engine = new ChangelogEngine(
+            databases, options, Guid.NewGuid(), following: false, new OwnTransaction(databases.Source), TimeProvider.System);
         await engine.TrackAsync(Token);
         await engine.CopyAsync(_nobody, Token);
         await TwoDatabases.ExecuteAsync(
@@ -266,7 +284,8 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     public async Task A_way_back_without_kept_changes_is_refused()
     {
         await using var two = await TwoDatabases.CreateAsync(server, Simple, "SELECT 1");
-        await using var back = new ChangelogEngine(two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System);
+        await using var back = new ChangelogEngine(
+            two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System);
         Assert.Equal(Reason.PreflightFailed, (await Assert.ThrowsAsync<PgClusterException>(() => back.TrackAsync(Token))).Reason);
     }
 

@@ -62,7 +62,8 @@ public sealed partial class CutoverCutTests(PublishingServers servers, ITestOutp
                 // In flight, only a statement that commits differs from one that never arrives.
                 Dictionary<string, int> seen = [];
                 cut.Arm((step, sql) => (moment != CutMoment.InFlight || sql.Contains("COMMIT", StringComparison.OrdinalIgnoreCase))
-                    && Variable().Replace($"{step} {sql}", "#") is var key && done.Add($"{key} {seen[key] = seen.GetValueOrDefault(key) + 1}"));
+                    && Variable().Replace($"{step} {sql}", "#") is var key
+                    && done.Add($"{key} {seen[key] = seen.GetValueOrDefault(key) + 1}"));
                 cut.BeforeStop = () => TwoDatabases.ExecuteAsync(from, Write);
                 var report = await relays.RunAsync(rollback);
                 output.WriteLine($"{moment} {report.Outcome}: {cut.Statement}");

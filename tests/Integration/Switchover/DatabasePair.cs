@@ -71,7 +71,8 @@ internal sealed class DatabasePair : IAsyncDisposable
     public static Task SetAsync(NpgsqlDataSource source, string state) =>
         ExecuteAsync(source, $"update pgcluster_switchover.state set current_state = '{state}'");
 
-    public static Task<string?> StateAsync(NpgsqlDataSource source) => ScalarAsync(source, "select current_state from pgcluster_switchover.state");
+    public static Task<string?> StateAsync(NpgsqlDataSource source) =>
+        ScalarAsync(source, "select current_state from pgcluster_switchover.state");
 
     public static async Task ExecuteAsync(NpgsqlDataSource source, string sql)
     {

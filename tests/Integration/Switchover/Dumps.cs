@@ -26,7 +26,8 @@ internal static class Dumps
         // What psql fails to restore and the move has brought is no difference.
         return Difference(dumps[0], dumps[1]) is [] ? [] : await RestoreAsync(
             source, target, binaries, [[.. flags.Except(["--inserts"])]],
-            async (copy, _) => Difference(await LinesAsync(copy), dumps[1]).Where(d => d[0] == '-' || !dumps[0].Contains(d[2..])).ToArray());
+            async (copy, _) =>
+                Difference(await LinesAsync(copy), dumps[1]).Where(d => d[0] == '-' || !dumps[0].Contains(d[2..])).ToArray());
 
         async Task<string[]> LinesAsync(string uri) =>
             [.. (await RunAsync(binaries, "pg_dump", [.. Always, .. flags, uri])).Output.Split('\n').Where(Counts)];
@@ -38,7 +39,9 @@ internal static class Dumps
         [["--schema-only", "--section=pre-data"], ["--data-only"], ["--schema-only", "--section=post-data"]],
         (_, said) => Task.FromResult(!Regex.IsMatch(said, "ERROR: (?!.*pgcluster_)")));
 
-    /// <summary>Completes a move of the schema "shop" between servers of this machine's version, and fails when its definitions differ.</summary>
+    /// <summary>
+    /// Completes a move of the schema "shop" between servers of this machine's version, and fails when its definitions differ.
+    /// </summary>
     public static async Task CompleteAndCompareShopAsync(string source, string target)
     {
         await using var move = SwitchoverClient.Open(source, target);

@@ -22,7 +22,9 @@ public sealed class EarlierRunTests(PublishingServers servers)
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, Table);
         await using var first = move.Open();
         Assert.Equal(SwitchoverEngine.Changelog, (await first.DefineAsync(move.Options, Token)).Engine);
-        Assert.Equal(Reason.VerificationFailed, (await move.RunAsync(before: "verify", meanwhile: () => move.OnTargetAsync("DELETE FROM t"))).ErrorReason);
+        Assert.Equal(
+            Reason.VerificationFailed,
+            (await move.RunAsync(before: "verify", meanwhile: () => move.OnTargetAsync("DELETE FROM t"))).ErrorReason);
         var run = (await first.GetStatusAsync(Token)).RunId;
         await move.OnSourceAsync($"{age}; UPDATE t SET id = 1");
         await move.SucceedAsync();
@@ -32,12 +34,16 @@ public sealed class EarlierRunTests(PublishingServers servers)
         await using var third = await Move.CreateAsync(servers, SwitchoverEngine.Logical, Table);
         third.Options = third.Options with { SourceUri = move.Options.TargetUri, TargetUri = third.Options.SourceUri };
         await using var second = third.Open();
-        Assert.Contains("Complete-PgSwitchover", (await Assert.ThrowsAsync<PgClusterException>(() => second.DefineAsync(third.Options, Token))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "Complete-PgSwitchover", (await Assert.ThrowsAsync<PgClusterException>(() => second.DefineAsync(third.Options, Token))).Message,
+            StringComparison.Ordinal);
         await first.CompleteAsync(Token);
 
         Assert.Null((await second.DefineAsync(third.Options, Token)).RunId);
         Assert.Equal(1, await TwoDatabases.ScalarAsync<long>(third.Source, "SELECT count(*) FROM t"));
         await using var wrong = SwitchoverClient.Open(move.Options.SourceUri, third.Options.TargetUri);
-        Assert.Contains(move.Options.TargetUri, (await Assert.ThrowsAsync<PgClusterException>(() => wrong.GetStatusAsync(Token))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            move.Options.TargetUri, (await Assert.ThrowsAsync<PgClusterException>(() => wrong.GetStatusAsync(Token))).Message,
+            StringComparison.Ordinal);
     }
 }

@@ -60,7 +60,9 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
         await SwitchoverServers.ExecuteAsync(options.SourceUri, "BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'forgotten'");
         try
         {
-            var facts = await FactsReader.ReadAsync(options with { Stop = SwitchoverStop.Gate }, new() { ExecutorLock = -5_000_000_000 }, SwitchoverServers.Application, TimeProvider.System, Token);
+            var facts = await FactsReader.ReadAsync(
+                options with { Stop = SwitchoverStop.Gate }, new() { ExecutorLock = -5_000_000_000 }, SwitchoverServers.Application,
+                TimeProvider.System, Token);
             var source = facts.Source;
             Assert.Equal((DatabaseProblem.None, DatabaseProblem.None), (source.Problem, facts.Target.Problem));
             Assert.Equal((busy.PostgreSqlVersion.Major, "LATIN1", 2L), (source.Major, source.Encoding, source.LargeObjects));
@@ -108,7 +110,8 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
             TargetUri = options.TargetUri.Replace("postgres@", "poor@", StringComparison.Ordinal),
         };
         var failed = Failed(await AssessAsync(options with { Engine = SwitchoverEngine.Changelog }));
-        Assert.Superset(new HashSet<string> { "SourceReadable", "RowSecurity", "TargetRights", "ChangelogSource", "ChangelogTarget" }, failed);
+        Assert.Superset(
+            new HashSet<string> { "SourceReadable", "RowSecurity", "TargetRights", "ChangelogSource", "ChangelogTarget" }, failed);
         failed = Failed(await AssessAsync(options with { Engine = SwitchoverEngine.Logical }));
         Assert.Superset(new HashSet<string> { "LogicalSource", "LogicalTarget", "LogicalOwnership" }, failed);
     }
@@ -117,7 +120,10 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
     public async Task SW_Facts_the_same_database_is_known_under_two_addresses()
     {
         var options = await servers.CreateAsync(Plain);
-        var same = options with { TargetUri = options.SourceUri.Replace(PostgresInstance.FirstHost, PostgresInstance.SecondHost, StringComparison.Ordinal) };
+        var same = options with
+        {
+            TargetUri = options.SourceUri.Replace(PostgresInstance.FirstHost, PostgresInstance.SecondHost, StringComparison.Ordinal)
+        };
         Assert.Equal(CheckStatus.Failed, (await AssessAsync(same)).Checks.Single(c => c.Name == "SameDatabase").Status);
 
         // Another database of the same server is another one.
@@ -144,7 +150,8 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
     {
         var options = await servers.CreateAsync(Plain, Plain);
         var name = System.Uri.UnescapeDataString(options.SourceUri[(options.SourceUri.LastIndexOf('/') + 1)..]);
-        await using var bouncer = await PgBouncerServer.StartAsync(servers.Source, mode, databases: $"app = host=127.0.0.1 port={{0}} dbname='{name}'");
+        await using var bouncer = await PgBouncerServer.StartAsync(
+            servers.Source, mode, databases: $"app = host=127.0.0.1 port={{0}} dbname='{name}'");
         var assessment = await AssessAsync(options with { SourceUri = $"postgresql://postgres@127.0.0.1:{bouncer.Port}/app" });
         Assert.Equal(status, assessment.Checks.Single(c => c.Name == "SourceDirect").Status);
     }

@@ -59,7 +59,8 @@ public sealed class GateTests(PostgresInstance postgres)
             {
                 var id = Guid.NewGuid();
                 await using var connection = await source.OpenConnectionAsync(CancellationToken.None);
-                await using var command = new NpgsqlCommand("insert into t values ($1)", connection.Npgsql) { Parameters = { new() { Value = id } } };
+                await using var command = new NpgsqlCommand(
+                    "insert into t values ($1)", connection.Npgsql) { Parameters = { new() { Value = id } } };
                 await command.ExecuteNonQueryAsync(CancellationToken.None);
                 written.Add((id, connection.IsNext));
             }
@@ -158,7 +159,8 @@ public sealed class GateTests(PostgresInstance postgres)
         await using var transaction = await stopper.BeginTransactionAsync(Token);
         await new NpgsqlCommand("select pg_advisory_xact_lock(4369)", stopper).ExecuteNonQueryAsync(Token);
 
-        Assert.Equal(Reason.StepTimeout, (await Assert.ThrowsAsync<PgClusterException>(async () => await source.OpenConnectionAsync(Token))).Reason);
+        Assert.Equal(
+            Reason.StepTimeout, (await Assert.ThrowsAsync<PgClusterException>(async () => await source.OpenConnectionAsync(Token))).Reason);
 
         Assert.Equal("0", await WaitingTextAsync(pair.Current));
         await transaction.RollbackAsync(Token);
@@ -204,7 +206,8 @@ public sealed class GateTests(PostgresInstance postgres)
 
         await DatabasePair.SetAsync(pair.Current, "use_next_db");
 
-        Func<Task>[] starts = [() => StaleDatabase.EnsureCurrentAsync(pair.Current, Token), async () => await alone.OpenConnectionAsync(Token)];
+        Func<Task>[] starts =
+            [() => StaleDatabase.EnsureCurrentAsync(pair.Current, Token), async () => await alone.OpenConnectionAsync(Token)];
         foreach (var start in starts)
         {
             var error = await Assert.ThrowsAsync<PgClusterException>(start);
@@ -214,7 +217,9 @@ public sealed class GateTests(PostgresInstance postgres)
         await using var connection = await pair.Current.OpenConnectionAsync(Token);
         await Sql.ExecuteAsync(connection, "DROP SCHEMA pgcluster_switchover CASCADE", Token);
         await StaleDatabase.EnsureCurrentAsync(pair.Current, Token);
-        Assert.Equal(Reason.InvalidConfiguration, (await Assert.ThrowsAsync<PgClusterException>(async () => await alone.OpenConnectionAsync(Token))).Reason);
+        Assert.Equal(
+            Reason.InvalidConfiguration,
+            (await Assert.ThrowsAsync<PgClusterException>(async () => await alone.OpenConnectionAsync(Token))).Reason);
     }
 
     [Fact]
@@ -277,7 +282,8 @@ public sealed class GateTests(PostgresInstance postgres)
     [InlineData("postgresql://h:secret/x", Reason.InvalidArgument)]
     public void An_address_that_cannot_work_is_refused_without_its_text(string address, Reason expected)
     {
-        var error = Assert.Throws<PgClusterException>(() => new SwitchoverDataSource(SwitchoverDataSourceOptions.For(address, null, "1.0.0")));
+        var error = Assert.Throws<PgClusterException>(
+            () => new SwitchoverDataSource(SwitchoverDataSourceOptions.For(address, null, "1.0.0")));
 
         Assert.Equal(expected, error.Reason);
         Assert.DoesNotContain("secret", error.ToString(), StringComparison.Ordinal);

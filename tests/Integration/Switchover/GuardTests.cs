@@ -9,7 +9,8 @@ namespace PgCluster.Tests.Integration.Switchover;
 public sealed class GuardTests(PostgresInstance postgres)
 {
     private const string Locks =
-        "select count(*) from pg_locks where locktype = 'advisory' and database = (select oid from pg_database where datname = current_database()) ";
+        "select count(*) from pg_locks where locktype = 'advisory' and database = (select oid from pg_database where datname = "
+            + "current_database()) ";
 
     private static readonly SwitchoverLimits Limits = new()
     {
@@ -49,7 +50,8 @@ public sealed class GuardTests(PostgresInstance postgres)
         Assert.Equal("off", await ScalarAsync(connection, "show plpgsql.check_asserts"));
         await using var transaction = await connection.BeginTransactionAsync(Token);
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => new SwitchoverGuards(Limits).HoldAsync(connection, (SwitchoverGuard)guard, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => new SwitchoverGuards(Limits).HoldAsync(connection, (SwitchoverGuard)guard, Token));
 
         Assert.Equal(expected, error.Reason);
         await transaction.RollbackAsync(Token);
@@ -61,7 +63,8 @@ public sealed class GuardTests(PostgresInstance postgres)
     [InlineData(SwitchoverGuard.StopTheWorld, "in_progress", "300ms", "400ms")]
     [InlineData(SwitchoverGuard.Session, "idle", "300ms", "1min")]
     [InlineData(SwitchoverGuard.SessionWaiting, "in_progress", "300ms", "1min")]
-    internal async Task A_guard_that_passes_holds_its_locks_and_limits(SwitchoverGuard guard, string state, string lockTimeout, string idleTimeout)
+    internal async Task A_guard_that_passes_holds_its_locks_and_limits(
+        SwitchoverGuard guard, string state, string lockTimeout, string idleTimeout)
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await DatabasePair.SetAsync(pair.Current, state);
@@ -73,7 +76,8 @@ public sealed class GuardTests(PostgresInstance postgres)
         Assert.Equal(lockTimeout, await ScalarAsync(connection, "show lock_timeout"));
         Assert.Equal(idleTimeout, await ScalarAsync(connection, "show idle_in_transaction_session_timeout"));
         var exclusive = guard == SwitchoverGuard.StopTheWorld ? 4369 : 4370;
-        Assert.Equal("f", (await DatabasePair.ScalarAsync(pair.Current, $"select left(pg_try_advisory_xact_lock_shared({exclusive})::text, 1)"))!);
+        Assert.Equal(
+            "f", (await DatabasePair.ScalarAsync(pair.Current, $"select left(pg_try_advisory_xact_lock_shared({exclusive})::text, 1)"))!);
         Assert.Equal("f", (await DatabasePair.ScalarAsync(pair.Current, "select left(pg_try_advisory_xact_lock(4919)::text, 1)"))!);
     }
 

@@ -3,7 +3,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>A copy of hours is cut short, and the application writes on. No comparison of the run's own covers for the engine here.</summary>
+/// <summary>
+/// A copy of hours is cut short, and the application writes on. No comparison of the run's own covers for the engine here.
+/// </summary>
 [Collection<PublishingGroup>]
 [Trait("Run", "all")]
 public sealed class InterruptedCopyTests(PublishingServers servers)
@@ -44,8 +46,10 @@ public sealed class InterruptedCopyTests(PublishingServers servers)
     {
         await using var move = await InterruptedAsync(Orders, step: "catchup");
         await move.OnTargetAsync($"ALTER SUBSCRIPTION {await move.OfTargetAsync("SELECT subname FROM pg_subscription")} DISABLE");
-        await Poll.UntilAsync("the slot is free", () => TwoDatabases.ScalarAsync<bool>(move.Source, "SELECT NOT bool_or(active) FROM pg_replication_slots"));
-        await move.OnSourceAsync("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots; UPDATE orders SET n = 1 WHERE id = 1");
+        await Poll.UntilAsync(
+            "the slot is free", () => TwoDatabases.ScalarAsync<bool>(move.Source, "SELECT NOT bool_or(active) FROM pg_replication_slots"));
+        await move.OnSourceAsync(
+            "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots; UPDATE orders SET n = 1 WHERE id = 1");
 
         await move.SucceedByCommandAsync(Token);
 
@@ -73,7 +77,8 @@ public sealed class InterruptedCopyTests(PublishingServers servers)
             await hold.ExecuteNonQueryAsync(Token);
             using var kill = CancellationTokenSource.CreateLinkedTokenSource(Token);
             var run = move.SucceedByCommandAsync(kill.Token);
-            await Poll.UntilAsync("the copy waits", async () => run.IsCompleted || await move.OfTargetAsync("EXISTS (SELECT FROM pg_locks WHERE objid = 7 AND NOT granted)") == "true");
+            await Poll.UntilAsync("the copy waits", async () =>
+                run.IsCompleted || await move.OfTargetAsync("EXISTS (SELECT FROM pg_locks WHERE objid = 7 AND NOT granted)") == "true");
             await kill.CancelAsync();
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => run);
         }
@@ -86,7 +91,9 @@ public sealed class InterruptedCopyTests(PublishingServers servers)
     {
         var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, schema);
         move.Options = move.Options with { Verify = SwitchoverVerify.None };
-        Assert.Equal(Reason.SchemaChanged, (await move.RunAsync(before: step, meanwhile: () => move.OnSourceAsync("CREATE VIEW v AS SELECT"))).ErrorReason);
+        Assert.Equal(
+            Reason.SchemaChanged,
+            (await move.RunAsync(before: step, meanwhile: () => move.OnSourceAsync("CREATE VIEW v AS SELECT"))).ErrorReason);
         await move.OnSourceAsync("DROP VIEW v");
         return move;
     }

@@ -2,7 +2,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>The sizes that people bring, moved by a command whose heap is smaller than one row. The reports are in the tests' output.</summary>
+/// <summary>
+/// The sizes that people bring, moved by a command whose heap is smaller than one row. The reports are in the tests' output.
+/// </summary>
 [Trait("Run", "soak")]
 public sealed class LargeDatabaseTests(ITestOutputHelper output) : IAsyncLifetime
 {
@@ -21,7 +23,8 @@ public sealed class LargeDatabaseTests(ITestOutputHelper output) : IAsyncLifetim
     public async Task A_table_of_100_million_rows_moves()
     {
         await using var move = await Move.CreateAsync(
-            _servers, SwitchoverEngine.Logical, "CREATE TABLE readings AS SELECT generate_series(1, 100000000) AS id; ALTER TABLE readings ADD PRIMARY KEY (id); ANALYZE");
+            _servers, SwitchoverEngine.Logical,
+            "CREATE TABLE readings AS SELECT generate_series(1, 100000000) AS id; ALTER TABLE readings ADD PRIMARY KEY (id); ANALYZE");
         move.Options = move.Options with { Verify = SwitchoverVerify.Sample };
         await move.DefineAsync();
 
@@ -47,7 +50,8 @@ public sealed class LargeDatabaseTests(ITestOutputHelper output) : IAsyncLifetim
     [MemberData(nameof(Engines))]
     public async Task Five_thousand_tables_move_there_and_back_with_the_locks_that_preflight_asks_for(SwitchoverEngine engine)
     {
-        await using var move = await Move.CreateAsync(_servers, engine, ForEachTable("CREATE TABLE t%1$s (id serial PRIMARY KEY, note text); INSERT INTO t%1$s DEFAULT VALUES"));
+        await using var move = await Move.CreateAsync(
+            _servers, engine, ForEachTable("CREATE TABLE t%1$s (id serial PRIMARY KEY, note text); INSERT INTO t%1$s DEFAULT VALUES"));
         Assert.Contains("at least 25000", (await move.CheckAsync())["Locks"].Remedy, StringComparison.Ordinal);
         foreach (var server in (PostgresInstance[])[_servers.Source, _servers.Target])
         {
@@ -58,7 +62,8 @@ public sealed class LargeDatabaseTests(ITestOutputHelper output) : IAsyncLifetim
 
         await ThereAndBackAsync(move, ForEachTable("INSERT INTO t%s DEFAULT VALUES"));
 
-        static string ForEachTable(string statement) => $"DO $$ BEGIN FOR i IN 1..5000 LOOP EXECUTE format('{statement}', i); COMMIT; END LOOP; END $$";
+        static string ForEachTable(string statement) =>
+            $"DO $$ BEGIN FOR i IN 1..5000 LOOP EXECUTE format('{statement}', i); COMMIT; END LOOP; END $$";
     }
 
     private async Task ThereAndBackAsync(Move move, string write)

@@ -46,7 +46,8 @@ public sealed class LockWaitTests(PublishingServers servers)
         move.Limits = move.Limits with { LockTimeout = TimeSpan.FromSeconds(2) };
         await using var writer = await SwitchoverServers.ConnectAsync(move.Options.SourceUri, "batch job");
 
-        var report = await move.RunAsync(before: "fence", meanwhile: () => Sql.ExecuteAsync(writer, "BEGIN; INSERT INTO t VALUES (1)", Token));
+        var report = await move.RunAsync(
+            before: "fence", meanwhile: () => Sql.ExecuteAsync(writer, "BEGIN; INSERT INTO t VALUES (1)", Token));
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.BlockedBySessions), (report.Outcome, report.ErrorReason));
         Assert.Matches($"public.t.*backend {writer.ProcessID} .*batch job", report.Error);
@@ -91,7 +92,9 @@ public sealed class LockWaitTests(PublishingServers servers)
         await SetAsync("SET autovacuum_naptime = 1");
         try
         {
-            await move.SucceedAsync(before: "track", meanwhile: () => Poll.UntilAsync("autovacuum works on the table", async () => await move.OfSourceAsync("""
+            await move.SucceedAsync(
+                before: "track",
+                meanwhile: () => Poll.UntilAsync("autovacuum works on the table", async () => await move.OfSourceAsync("""
                 EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'autovacuum:%public.t')
                 """) == "true")).WaitAsync(Poll.Budget, Token);
         }
@@ -150,6 +153,7 @@ public sealed class LockWaitTests(PublishingServers servers)
         Task BeginAsync(NpgsqlConnection session) => Sql.ExecuteAsync(session, "BEGIN; SELECT txid_current()", Token);
 
         Task AwaitedAsync(NpgsqlConnection session) => Poll.UntilAsync("the run waits", async () =>
-            await move.OfSourceAsync($"EXISTS (SELECT FROM pg_stat_activity WHERE {session.ProcessID} = ANY (pg_blocking_pids(pid)))") == "true");
+            await move.OfSourceAsync($"EXISTS (SELECT FROM pg_stat_activity WHERE {session.ProcessID} = ANY (pg_blocking_pids(pid)))")
+                == "true");
     }
 }

@@ -24,13 +24,15 @@ public sealed class LogicalEngineTests
         await using var two = await TwoDatabases.CreateAsync(servers.Source, Tables, "SELECT 1");
         await using var engine = await EngineAsync(two, TimeProvider.System);
 
-        // Whoever waits for transactions, once or twice, finds a table truncated between its two waits, and written to by one that is at work all the time.
+        // Whoever waits for transactions, once or twice, finds a table truncated between its two waits, and written to by one that is at
+        // work all the time.
         var writer = await Transaction.BeginAsync(two.Source, "INSERT INTO other (v) VALUES (1)");
         var track = Task.Run(() => engine.TrackAsync(Token));
         for (var round = 0; round < 2; round++)
         {
             await WaitedForAsync($"the writer of round {round}", two, writer);
-            await using var truncates = await Transaction.BeginAsync(two.Source, $"TRUNCATE truncated_{round}; INSERT INTO truncated_{round} (v) VALUES (1)");
+            await using var truncates = await Transaction.BeginAsync(
+                two.Source, $"TRUNCATE truncated_{round}; INSERT INTO truncated_{round} (v) VALUES (1)");
             await using var outlasts = await Transaction.BeginAsync(two.Source, "INSERT INTO other (v) VALUES (2)");
             await writer.CommitAsync();
             await WaitedForAsync("the ones that came meanwhile", two, truncates, outlasts);
@@ -44,7 +46,9 @@ public sealed class LogicalEngineTests
         await writer.CommitAsync();
         var slot = await TwoDatabases.ScalarAsync<string>(two.Source, "SELECT string_agg(slot_name, ',') FROM pg_replication_slots");
         var changes = await TwoDatabases.ScalarAsync<long>(
-            two.Source, $"SELECT count(*) FROM pg_logical_slot_peek_binary_changes('{slot}', NULL, NULL, 'proto_version', '1', 'publication_names', '{slot}')");
+            two.Source,
+            $"SELECT count(*) FROM pg_logical_slot_peek_binary_changes('{slot}', NULL, NULL, 'proto_version', '1', "
+                + $"'publication_names', '{slot}')");
         await engine.AbandonAsync(Token);
         Assert.True(changes >= 4, $"{changes} messages: begin, two inserts, commit, and what describes the tables");
     }
@@ -89,7 +93,8 @@ public sealed class LogicalEngineTests
         return Poll.UntilAsync(
             $"a slot waits for {what}",
             async () => await TwoDatabases.ScalarAsync<long>(
-                two.Source, $"SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted AND transactionid::text IN ({ids})") > 0);
+                two.Source,
+                $"SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted AND transactionid::text IN ({ids})") > 0);
     }
 
     /// <summary>An open transaction.</summary>

@@ -23,7 +23,9 @@ public sealed class MessageLogTests(PostgresInstance postgres)
         {
             for (var number = 0; number < 25; number++)
             {
-                await log.AppendAsync(new(Guid.NewGuid(), writer, SwitchoverMessageType.Status, Guid.Empty, SwitchoverMessageText.OfText($"{number}")), Token);
+                await log.AppendAsync(
+                    new(Guid.NewGuid(), writer, SwitchoverMessageType.Status, Guid.Empty, SwitchoverMessageText.OfText($"{number}")),
+                    Token);
             }
         }));
 
@@ -120,7 +122,8 @@ public sealed class MessageLogTests(PostgresInstance postgres)
 
         var after = await SwitchoverObjects.ReadAsync(connection, Token);
         Assert.Equal(
-            (SwitchoverPointer.InProgress, before.DbId, (Guid?)run, """{"tables": []}"""), (after!.Pointer, after.DbId, after.RunId, after.Definition));
+            (SwitchoverPointer.InProgress, before.DbId, (Guid?)run, """{"tables": []}"""),
+            (after!.Pointer, after.DbId, after.RunId, after.Definition));
         await Sql.ExecuteAsync(connection, "DROP SCHEMA pgcluster_switchover CASCADE", Token);
         Assert.Null(await SwitchoverObjects.ReadAsync(connection, Token));
     }

@@ -54,7 +54,8 @@ internal sealed class Move : IAsyncDisposable
 
     public string TargetAddress => Address(_servers.Target);
 
-    public static async Task<Move> CreateAsync(PublishingServers servers, SwitchoverEngine engine, string schema, string rows = "SELECT", string like = "")
+    public static async Task<Move> CreateAsync(
+        PublishingServers servers, SwitchoverEngine engine, string schema, string rows = "SELECT", string like = "")
     {
         var move = new Move(servers, $"move_{Guid.NewGuid():N}", engine);
         await servers.Source.ExecuteAsync($"CREATE DATABASE {move._name} {like}");
@@ -79,7 +80,9 @@ internal sealed class Move : IAsyncDisposable
     public async Task<Dictionary<string, PreflightCheck>> CheckAsync(bool rollback = false)
     {
         await using var switchover = Open();
-        return ((await switchover.PrepareAsync(new MoveRequest(rollback) { Options = Options }, TestContext.Current.CancellationToken)).Plan).Checks.ToDictionary(c => c.Name);
+        return ((await switchover.PrepareAsync(
+            new MoveRequest(rollback) { Options = Options }, TestContext.Current.CancellationToken)).Plan)
+            .Checks.ToDictionary(c => c.Name);
     }
 
     /// <summary>Runs it; when the step <paramref name="before"/> is about to begin, <paramref name="meanwhile"/> is done first.</summary>
@@ -88,7 +91,8 @@ internal sealed class Move : IAsyncDisposable
         var token = TestContext.Current.CancellationToken;
         await using var switchover = Open();
         await (rollback ? Task.CompletedTask : switchover.DefineAsync(Options, token));
-        return await (await switchover.PrepareAsync(new(rollback, "test", "test@here"), token)).RunAsync(new Before(before, meanwhile), token);
+        return await (await switchover.PrepareAsync(new(rollback, "test", "test@here"), token))
+            .RunAsync(new Before(before, meanwhile), token);
     }
 
     public async Task<OperationReport> SucceedAsync(bool rollback = false, string before = "", Func<Task>? meanwhile = null)
@@ -104,10 +108,15 @@ internal sealed class Move : IAsyncDisposable
         var temporary = Directory.CreateTempSubdirectory("pgcluster-it-");
         try
         {
-            string[] arguments = ["switchover", "start", "--source", Options.SourceUri, "--target", Options.TargetUri, "--hello-window", "0.4", "--yes", .. flags];
+            string[] arguments =
+            [
+                "switchover", "start", "--source", Options.SourceUri, "--target", Options.TargetUri, "--hello-window", "0.4", "--yes",
+                .. flags
+            ];
             var environment = new Dictionary<string, string?> { ["TMPDIR"] = temporary.FullName, ["DOTNET_GCHeapHardLimit"] = "8000000" };
             var (code, output, error) = await ProgramRunner.RunAsync(
-                new ProgramCommand(TestAgent.Path, arguments) { Environment = environment }, TimeSpan.FromHours(1), TimeProvider.System, kill);
+                new ProgramCommand(TestAgent.Path, arguments) { Environment = environment }, TimeSpan.FromHours(1), TimeProvider.System,
+                kill);
             Assert.True(code == 0, output + error);
             return output;
         }
@@ -166,12 +175,15 @@ internal sealed class Move : IAsyncDisposable
     /// <summary>Sessions of switchovers on either side, but for our own connection's.</summary>
     public async Task<long> SessionsAsync()
     {
-        const string Ours = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND state <> 'idle' AND backend_type = 'client backend' AND pid <> pg_backend_pid()";
+        const string Ours =
+            "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND state <> 'idle' AND backend_type = 'client "
+                + "backend' AND pid <> pg_backend_pid()";
         return await TwoDatabases.ScalarAsync<long>(Source, Ours) + await TwoDatabases.ScalarAsync<long>(Target, Ours);
     }
 
     /// <summary>What carries changes on either side.</summary>
-    public async Task<long> FlowsAsync() => await TwoDatabases.ScalarAsync<long>(Source, Flows) + await TwoDatabases.ScalarAsync<long>(Target, Flows);
+    public async Task<long> FlowsAsync() =>
+        await TwoDatabases.ScalarAsync<long>(Source, Flows) + await TwoDatabases.ScalarAsync<long>(Target, Flows);
 
     /// <summary>Completes the move, removes its schema from both sides as a user would, and compares what pg_dump prints.</summary>
     public async Task AssertSameDumpsAsync(bool withRows = true)
@@ -186,7 +198,8 @@ internal sealed class Move : IAsyncDisposable
         lines = [.. lines.Where(line => ExpectedInDumps is null || !Regex.IsMatch(line, ExpectedInDumps))];
         Assert.True(lines.Length == 0, $"The dumps differ:\n{string.Join('\n', lines.Take(40))}");
 
-        static Task<int> VersionAsync(string side) => TwoDatabases.ScalarAsync<int>(side, "SELECT current_setting('server_version_num')::int");
+        static Task<int> VersionAsync(string side) =>
+            TwoDatabases.ScalarAsync<int>(side, "SELECT current_setting('server_version_num')::int");
     }
 
     public async ValueTask DisposeAsync()
@@ -218,7 +231,8 @@ internal sealed class Move : IAsyncDisposable
             {
                 try
                 {
-                    await server.ExecuteAsync($"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = '{_name}'");
+                    await server.ExecuteAsync(
+                        $"SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = '{_name}'");
                     await server.ExecuteAsync($"DROP DATABASE {_name} WITH (FORCE)");
                     return true;
                 }
@@ -254,7 +268,8 @@ internal sealed class Move : IAsyncDisposable
             """);
     }
 
-    private string Address(PostgresInstance server) => string.Create(CultureInfo.InvariantCulture, $"{PostgresInstance.FirstHost}:{server.Port}/{_name}");
+    private string Address(PostgresInstance server) =>
+        string.Create(CultureInfo.InvariantCulture, $"{PostgresInstance.FirstHost}:{server.Port}/{_name}");
 
     private sealed class Before(string name, Func<Task>? action) : IOperationObserver
     {

@@ -8,11 +8,14 @@ using PgCluster.Tests.Integration.Postgres;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>Database moves by a caller whose configuration file still lists a removed node. Another server now runs at that node's address.</summary>
+/// <summary>
+/// Database moves by a caller whose configuration file still lists a removed node. Another server now runs at that node's address.
+/// </summary>
 [Trait("Run", "all")]
 public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClassFixture<MoveAfterRemovalTests.Lab>
 {
-    private const string Schema = "DROP SCHEMA IF EXISTS shop CASCADE; CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)";
+    private const string Schema =
+        "DROP SCHEMA IF EXISTS shop CASCADE; CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)";
 
     private static CancellationToken Token => ClusterLab.Token;
 
@@ -24,7 +27,8 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
     public async Task The_poolers_point_to_the_server_at_the_address_of_a_removed_node(bool fileListsItsPooler)
     {
         var tables = Regex.Split(await File.ReadAllTextAsync(lab.Info.ConfigFile, Token), @"(?m)^(?=\[)");
-        var kept = tables.Where(t => fileListsItsPooler || !(t.StartsWith("[[poolers]]", StringComparison.Ordinal) && t.Contains("\"pg02\"")));
+        var kept = tables.Where(
+            t => fileListsItsPooler || !(t.StartsWith("[[poolers]]", StringComparison.Ordinal) && t.Contains("\"pg02\"")));
         var file = Path.Combine(lab.Info.Path, "caller.toml");
         await File.WriteAllTextAsync(file, string.Concat(kept), Token);
         var target = await lab.CreateDatabaseAsync("app");
@@ -37,7 +41,8 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
         {
             Assert.Equal(lab.Other.Port, await WriteAsync());
             Assert.StartsWith(
-                $"poolers app, pg01 point to 127.0.0.1:{lab.Other.Port}/app", report.Steps.Single(s => s.Name == "repoint").Detail, StringComparison.Ordinal);
+                $"poolers app, pg01 point to 127.0.0.1:{lab.Other.Port}/app", report.Steps.Single(s => s.Name == "repoint").Detail,
+                StringComparison.Ordinal);
         }
         finally
         {
@@ -62,7 +67,8 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
     }
 
     private Task<int> WriteAsync() =>
-        TwoDatabases.ScalarAsync<int>(lab.ConnectionString("app"), "INSERT INTO shop.t DEFAULT VALUES RETURNING current_setting('port')::int");
+        TwoDatabases.ScalarAsync<int>(
+            lab.ConnectionString("app"), "INSERT INTO shop.t DEFAULT VALUES RETURNING current_setting('port')::int");
 
     /// <summary>On a connection of its own, like a run of the command line: no earlier call has read the members.</summary>
     private static async Task<OperationReport> MoveAsync(string file, string source, string target, bool rollback = false)
@@ -108,7 +114,8 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
             var other = await _servers.CreatePrimaryAsync("other", $"port = {port}") with { Port = port };
             await _servers.Open(other).Process.StartAsync(Token);
             var verifier = await TwoDatabases.ScalarAsync<string>(
-                LibpqUri.Parse(Info.Servers[0].Uri).ToConnectionString().ConnectionString, "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'");
+                LibpqUri.Parse(Info.Servers[0].Uri).ToConnectionString().ConnectionString,
+                "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'");
             await PostgresLab.QueryAsync(other, $"CREATE ROLE app LOGIN PASSWORD '{verifier}'");
             return other;
         }

@@ -20,7 +20,8 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
         await lab.WaitUntilSoundAsync();
         await SwitchoverServers.ExecuteAsync(await UriAsync("app"), $"CREATE DATABASE \"{Second}\"");
         await SwitchoverServers.ExecuteAsync(await UriAsync("app"), "CREATE DATABASE third");
-        await SwitchoverServers.ExecuteAsync(await UriAsync("app"), "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
+        await SwitchoverServers.ExecuteAsync(
+            await UriAsync("app"), "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
         await MoveAsync("app", Second);
 
         // As the first release wrote it.
@@ -41,7 +42,8 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
     }
 
     private Task<string> WriteAsync() => TwoDatabases.ScalarAsync<string>(
-        lab.ConnectionString("app"), "INSERT INTO shop.t DEFAULT VALUES RETURNING current_database() || ' ' || (SELECT count(*) + 1 FROM shop.t)");
+        lab.ConnectionString("app"),
+        "INSERT INTO shop.t DEFAULT VALUES RETURNING current_database() || ' ' || (SELECT count(*) + 1 FROM shop.t)");
 
     private async Task<Redirect> RedirectAsync() => Redirect.FromJson((await lab.Store.GetAsync(StoreKeys.Redirect, Token))?.Value)!;
 
@@ -57,9 +59,16 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
     private async Task MoveAsync(string from, string to, bool rollback = false)
     {
         await using var switchover = await OpenAsync(from, to);
-        var options = new SwitchoverOptions { SourceUri = await UriAsync(from), TargetUri = await UriAsync(to), CopySchema = true, Schemas = ["shop"] };
+        var options = new SwitchoverOptions
+        {
+            SourceUri = await UriAsync(from),
+            TargetUri = await UriAsync(to),
+            CopySchema = true,
+            Schemas = ["shop"]
+        };
         await (rollback ? Task.CompletedTask : switchover.DefineAsync(options, Token));
-        var report = await (await switchover.PrepareAsync(new(rollback, "test", "it") { Cluster = () => lab.Cluster }, Token)).RunAsync(null, Token);
+        var report = await (await switchover.PrepareAsync(new(rollback, "test", "it") { Cluster = () => lab.Cluster }, Token))
+            .RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 

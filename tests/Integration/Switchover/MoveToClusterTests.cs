@@ -21,14 +21,18 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
         var options = new SwitchoverOptions
         {
             SourceUri = source.Uri.AbsoluteUri,
-            TargetUri = $"postgresql://{login}@{string.Join(',', other.Config.Nodes.Reverse().Select(n => $"{n.Host}:{n.Port}"))}/app?passfile={other.Config.Postgres.PasswordFile}",
+            TargetUri =
+                $"postgresql://{login}@{string.Join(',', other.Config.Nodes.Reverse().Select(n => $"{n.Host}:{n.Port}"))}/app?passfile="
+                    + $"{other.Config.Postgres.PasswordFile}",
             CopySchema = true,
             Schemas = ["shop"],
         };
-        await SwitchoverServers.ExecuteAsync(options.SourceUri, "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
+        await SwitchoverServers.ExecuteAsync(
+            options.SourceUri, "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
         await using (var databases = SwitchoverServers.Open(options))
         {
-            var checks = SwitchoverPreflight.Assess(await FactsReader.ReadAsync(options, new(), "it", TimeProvider.System, Token), options).Checks;
+            var checks =
+                SwitchoverPreflight.Assess(await FactsReader.ReadAsync(options, new(), "it", TimeProvider.System, Token), options).Checks;
             Assert.Contains("app", checks.Single(c => c.Name == "Passwords").Evidence, StringComparison.Ordinal);
             var verifier = await Sql.ScalarAsync(databases.Source, "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'", Token);
             await Sql.ExecuteAsync(databases.Target, $"ALTER ROLE app PASSWORD '{verifier}'", Token);
@@ -42,7 +46,8 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
         await UntilCheckAsync(CheckStatus.Failed);
         var file = own.Config.Postgres.PasswordFile;
         var password = LibpqUri.Parse(options.TargetUri).FindPassword();
-        await File.WriteAllLinesAsync(file, [.. other.Config.Nodes.Select(n => $"*:{n.Port}:*:*:{password}"), .. await File.ReadAllLinesAsync(file, Token)], Token);
+        await File.WriteAllLinesAsync(
+            file, [.. other.Config.Nodes.Select(n => $"*:{n.Port}:*:*:{password}"), .. await File.ReadAllLinesAsync(file, Token)], Token);
         await UntilCheckAsync(CheckStatus.Passed);
 
         await (await other.Cluster.PrepareAsync(new FailoverRequest { Actor = "it" }, Token)).RunAsync(null, Token);
@@ -55,13 +60,16 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
     }
 
     private Task UntilCheckAsync(CheckStatus status) => Poll.UntilAsync(
-        $"the check is {status}", async () => (await own.Cluster.CheckAsync(Token)).Single(c => c.Name == "ClientsElsewhere").Status == status);
+        $"the check is {status}",
+        async () => (await own.Cluster.CheckAsync(Token)).Single(c => c.Name == "ClientsElsewhere").Status == status);
 
     private async Task MoveAsync(SwitchoverOptions options, bool rollback)
     {
-        await using var switchover = SwitchoverClient.Open(options.SourceUri, options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
+        await using var switchover = SwitchoverClient.Open(
+            options.SourceUri, options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
         await (rollback ? Task.CompletedTask : switchover.DefineAsync(options, Token));
-        var report = await (await switchover.PrepareAsync(new(rollback, "test", "it") { Cluster = () => own.Cluster }, Token)).RunAsync(null, Token);
+        var report = await (await switchover.PrepareAsync(new(rollback, "test", "it") { Cluster = () => own.Cluster }, Token))
+            .RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
@@ -70,7 +78,8 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
         try
         {
             return await TwoDatabases.ScalarAsync<string>(
-                own.ConnectionString("app"), "INSERT INTO shop.t DEFAULT VALUES RETURNING current_setting('port') || ' ' || (SELECT count(*) + 1 FROM shop.t)");
+                own.ConnectionString("app"),
+                "INSERT INTO shop.t DEFAULT VALUES RETURNING current_setting('port') || ' ' || (SELECT count(*) + 1 FROM shop.t)");
         }
         catch (NpgsqlException e)
         {

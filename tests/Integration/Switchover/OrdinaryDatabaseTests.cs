@@ -55,11 +55,15 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
             """);
         string[] settings =
         [
-            "statement_timeout = 500", "lock_timeout = 1", "idle_in_transaction_session_timeout = 500", "idle_session_timeout = 500", "search_path = public, pg_catalog",
-            "default_transaction_isolation = serializable", "DateStyle = 'SQL, DMY'", "IntervalStyle = sql_standard", "extra_float_digits = -5",
-            "standard_conforming_strings = off", "quote_all_identifiers = on", .. PostgresInstance.Major >= 17 ? ["transaction_timeout = 500"] : Array.Empty<string>(),
+            "statement_timeout = 500", "lock_timeout = 1", "idle_in_transaction_session_timeout = 500", "idle_session_timeout = 500",
+            "search_path = public, pg_catalog",
+            "default_transaction_isolation = serializable", "DateStyle = 'SQL, DMY'", "IntervalStyle = sql_standard",
+            "extra_float_digits = -5",
+            "standard_conforming_strings = off", "quote_all_identifiers = on",
+            .. PostgresInstance.Major >= 17 ? ["transaction_timeout = 500"] : Array.Empty<string>(),
         ];
-        var role = $"CREATE ROLE {move.Name} SUPERUSER LOGIN; " + string.Concat(settings.Select(s => $"ALTER ROLE {move.Name} IN DATABASE {move.Name} SET {s}; "));
+        var role = $"CREATE ROLE {move.Name} SUPERUSER LOGIN; "
+            + string.Concat(settings.Select(s => $"ALTER ROLE {move.Name} IN DATABASE {move.Name} SET {s}; "));
         await move.OnSourceAsync(role);
         await move.OnTargetAsync(role);
         move.ConnectAs(move.Name);
@@ -77,7 +81,8 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     {
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, "CREATE TABLE t (id int PRIMARY KEY)");
         await move.OnSourceAsync($"ALTER DATABASE {move.Name} SET statement_timeout = '1min'");
-        await using var bouncer = await PgBouncerServer.StartAsync(servers.Source, mode, databases: $"app = host=127.0.0.1 port={{0}} dbname={move.Name}");
+        await using var bouncer = await PgBouncerServer.StartAsync(
+            servers.Source, mode, databases: $"app = host=127.0.0.1 port={{0}} dbname={move.Name}");
         move.Options = move.Options with { SourceUri = $"postgresql://postgres@127.0.0.1:{bouncer.Port}/app" };
         await using var databases = SwitchoverServers.Open(move.Options);
 
@@ -114,7 +119,8 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         var report = await move.SucceedAsync();
 
         await move.AssertEqualAsync();
-        Assert.Contains("ALTER DEFAULT PRIVILEGES FOR ROLE postgres", report.Steps.Single(s => s.Name == "indexes").Detail, StringComparison.Ordinal);
+        Assert.Contains(
+            "ALTER DEFAULT PRIVILEGES FOR ROLE postgres", report.Steps.Single(s => s.Name == "indexes").Detail, StringComparison.Ordinal);
         Assert.Equal("(t,t,users,shop)", await move.OfTargetAsync("""
             has_schema_privilege('pg_monitor', 'extensions', 'USAGE'), has_table_privilege('pg_monitor', 'u', 'SELECT'), obj_description('u'::regclass),
             (SELECT defaclrole::regrole FROM pg_default_acl WHERE defaclnamespace = 'public'::regnamespace)
@@ -127,15 +133,22 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     public async Task Bytes_of_no_encoding_arrive_and_a_run_goes_on_once_a_row_has_its_parent(SwitchoverEngine engine)
     {
         await using var move = await Move.CreateAsync(
-            servers, engine, "CREATE TABLE customers (id int PRIMARY KEY); CREATE TABLE orders (name text PRIMARY KEY, customer int REFERENCES customers)",
-            @"SET session_replication_role = replica; INSERT INTO orders VALUES (E'caf\351', 99)", "ENCODING 'SQL_ASCII' LOCALE 'C' TEMPLATE template0");
-        Assert.Contains("orders_customer_fkey of public.orders, key (99)", (await move.CheckAsync())["Orphans"].Evidence, StringComparison.Ordinal);
+            servers, engine,
+            "CREATE TABLE customers (id int PRIMARY KEY); CREATE TABLE orders (name text PRIMARY KEY, customer int REFERENCES customers)",
+            @"SET session_replication_role = replica; INSERT INTO orders VALUES (E'caf\351', 99)",
+            "ENCODING 'SQL_ASCII' LOCALE 'C' TEMPLATE template0");
+        Assert.Contains(
+            "orders_customer_fkey of public.orders, key (99)", (await move.CheckAsync())["Orphans"].Evidence, StringComparison.Ordinal);
         await move.OnSourceAsync("UPDATE orders SET customer = NULL");
-        var report = await move.RunAsync(before: "track", meanwhile: () => move.OnSourceAsync("SET session_replication_role = replica; UPDATE orders SET customer = 99"));
+        var report = await move.RunAsync(
+            before: "track",
+            meanwhile: () => move.OnSourceAsync("SET session_replication_role = replica; UPDATE orders SET customer = 99"));
         Assert.Equal(Reason.DataRejected, report.ErrorReason);
         await using (var switchover = move.Open())
         {
-            Assert.Contains("orders_customer_fkey", (await switchover.GetStatusAsync(TestContext.Current.CancellationToken)).LastError, StringComparison.Ordinal);
+            Assert.Contains(
+                "orders_customer_fkey", (await switchover.GetStatusAsync(TestContext.Current.CancellationToken)).LastError,
+                StringComparison.Ordinal);
         }
 
         await move.OnSourceAsync(@"INSERT INTO customers VALUES (99); UPDATE orders SET name = E'th\351'");
@@ -177,7 +190,9 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
             """);
 
         // The first run is undone when the target has its triggers back already.
-        Assert.Equal(Reason.SchemaChanged, (await move.RunAsync(before: "flip", meanwhile: () => move.OnSourceAsync("CREATE VIEW v AS SELECT"))).ErrorReason);
+        Assert.Equal(
+            Reason.SchemaChanged,
+            (await move.RunAsync(before: "flip", meanwhile: () => move.OnSourceAsync("CREATE VIEW v AS SELECT"))).ErrorReason);
         await move.OnSourceAsync($"DROP VIEW v; {Write}");
         await move.SucceedAsync(before: "fence", meanwhile: () => move.OnSourceAsync(Write));
         Assert.Equal("AAR", await move.OfTargetAsync(States));
@@ -202,7 +217,9 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
             UPDATE pg_extension SET extconfig = ARRAY['systems'::regclass], extcondition = '{"WHERE id > 2"}' WHERE extname = 'citext';
             """;
         await using var move = await Move.CreateAsync(
-            servers, engine, Extension + "CREATE TABLE t (id int PRIMARY KEY REFERENCES systems); INSERT INTO systems VALUES (3); INSERT INTO t VALUES (1), (3)");
+            servers, engine,
+            Extension
+                + "CREATE TABLE t (id int PRIMARY KEY REFERENCES systems); INSERT INTO systems VALUES (3); INSERT INTO t VALUES (1), (3)");
         await move.OnTargetAsync(Extension + "INSERT INTO systems VALUES (9)");
         Assert.Equal(CheckStatus.Failed, (await move.CheckAsync())["TargetEmpty"].Status);
         await move.OnTargetAsync("DELETE FROM systems WHERE id = 9");
@@ -247,7 +264,11 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         var token = TestContext.Current.CancellationToken;
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, "CREATE TABLE t (id int PRIMARY KEY)");
         var down = $"@127.0.0.1:{ServerProcess.FreePort()},";
-        move.Options = move.Options with { SourceUri = move.Options.SourceUri.Replace("@", down), TargetUri = move.Options.TargetUri.Replace("@", down) };
+        move.Options = move.Options with
+        {
+            SourceUri = move.Options.SourceUri.Replace("@", down),
+            TargetUri = move.Options.TargetUri.Replace("@", down)
+        };
         await using var switchover = move.Open();
         Assert.Equal(SwitchoverState.Idle, (await switchover.DefineAsync(move.Options, token)).State);
         await move.SucceedAsync();
@@ -256,7 +277,9 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         await move.OnSourceAsync("ALTER TABLE t ADD CONSTRAINT few CHECK (id < 1)");
         await move.OnTargetAsync("INSERT INTO t VALUES (1)");
 
-        await Poll.UntilAsync("the status says so", async () => (await switchover.GetStatusAsync(token)).LastError.Contains("stands still", StringComparison.Ordinal));
+        await Poll.UntilAsync(
+            "the status says so",
+            async () => (await switchover.GetStatusAsync(token)).LastError.Contains("stands still", StringComparison.Ordinal));
         Assert.Equal(CheckStatus.Warning, (await move.CheckAsync(rollback: true))["WayBackFlow"].Status);
         await move.OnSourceAsync("ALTER TABLE t DROP CONSTRAINT few");
         await move.SucceedAsync(rollback: true);

@@ -22,7 +22,8 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
     private static readonly Dictionary<string, string> ShortBudgets = new()
     {
-        ["failover.pause_timeout"] = "2s", ["failover.migrate_timeout"] = "4s", ["failover.pause_expiry"] = "8s", ["failover.lock_ttl"] = "10s",
+        ["failover.pause_timeout"] = "2s", ["failover.migrate_timeout"] = "4s", ["failover.pause_expiry"] = "8s",
+        ["failover.lock_ttl"] = "10s",
     };
 
     private readonly Guid _run = Guid.NewGuid();
@@ -132,7 +133,8 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
         await Poll.UntilAsync("all write to the other server", () => writers.AllWriteTo(other.Port));
         await Poll.UntilAsync("every pooler leads there", async () =>
-            (await lab.Cluster.GetPoolersAsync(Token)).All(p => p is { State: PoolerState.Active } && p.PointsTo == $"127.0.0.1:{other.Port}"));
+            (await lab.Cluster.GetPoolersAsync(Token))
+                .All(p => p is { State: PoolerState.Active } && p.PointsTo == $"127.0.0.1:{other.Port}"));
 
         await writers.StopAsync();
         Assert.Empty(writers.Errors);
@@ -147,7 +149,8 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
         await using var writers = RouteWriters.Start(lab.ConnectionString("app"));
         await PointAsync(SourcePointer.InProgress);
         await DieStoppedAsync();
-        await Poll.UntilAsync("the poolers are active again", async () => (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.State == PoolerState.Active));
+        await Poll.UntilAsync(
+            "the poolers are active again", async () => (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.State == PoolerState.Active));
 
         // Not reset yet: it could still be flipped, so the announcement stays.
         Assert.Equal(RedirectState.Pending, (await RedirectAsync())!.State);
@@ -278,7 +281,8 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
     private async Task<long> ScalarAsync(int port, string database, string sql)
     {
-        await using var connection = new NpgsqlConnection(PostgresInstance.ConnectionString(port, database) + $";Passfile={lab.Info.PasswordFile}");
+        await using var connection = new NpgsqlConnection(
+            PostgresInstance.ConnectionString(port, database) + $";Passfile={lab.Info.PasswordFile}");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         return Convert.ToInt64(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture);
@@ -286,7 +290,8 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
     private async Task ExecuteAsync(int port, string sql)
     {
-        await using var connection = new NpgsqlConnection(PostgresInstance.ConnectionString(port, Database) + $";Passfile={lab.Info.PasswordFile}");
+        await using var connection = new NpgsqlConnection(
+            PostgresInstance.ConnectionString(port, Database) + $";Passfile={lab.Info.PasswordFile}");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         await command.ExecuteNonQueryAsync(Token);

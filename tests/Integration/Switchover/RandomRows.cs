@@ -1,6 +1,8 @@
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>Writes to tables that it has never seen. It guesses rows from the catalog, and passes over those that a constraint or trigger refuses.</summary>
+/// <summary>
+/// Writes to tables that it has never seen. It guesses rows from the catalog, and passes over those that a constraint or trigger refuses.
+/// </summary>
 internal static class RandomRows
 {
     /// <summary>Makes the schema <c>filler</c>, with <c>tables()</c>, <c>change(table, kind)</c> and a ledger for writers.</summary>

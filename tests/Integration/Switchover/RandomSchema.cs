@@ -9,7 +9,10 @@ internal sealed class RandomSchema(int seed)
     public const string Mark = "zq";
 
     private static readonly string[] Shapes =
-        ["{0}", "{0}", "Big{0}", "a b {0}", "{0}.x", "\"{0}", "{0}'s", "{0};--", "\\{0}", "größe{0}", "表{0}", "%s{0}", "$${0}", "@{0}", "{0}\nx"];
+        [
+            "{0}", "{0}", "Big{0}", "a b {0}", "{0}.x", "\"{0}", "{0}'s", "{0};--", "\\{0}", "größe{0}", "表{0}", "%s{0}", "$${0}", "@{0}",
+            "{0}\nx"
+        ];
 
     private readonly Random _random = new(seed);
     private readonly List<string> _schemas = ["public"];
@@ -47,7 +50,8 @@ internal sealed class RandomSchema(int seed)
             () => $"CREATE OR REPLACE VIEW {Pick([.. _views, Qualified()])} AS {Query}",
             () => Define(Pick([.. _functions, Qualified()])),
             () => $"CREATE DOMAIN {Add(_types, Qualified())} AS int",
-            () => $"ALTER DOMAIN {Pick(_types)} ADD CONSTRAINT {Name()} CHECK ({Expression.Replace("(id)", "(VALUE)")} IS DISTINCT FROM -1)",
+            () =>
+                $"ALTER DOMAIN {Pick(_types)} ADD CONSTRAINT {Name()} CHECK ({Expression.Replace("(id)", "(VALUE)")} IS DISTINCT FROM -1)",
             () => $"ALTER DOMAIN {Pick(_types)} SET DEFAULT {Pick([.. _functions, "abs"])}(1)",
             () => $"ALTER TABLE {AnyTable} ALTER v SET DEFAULT {Pick([.. _functions, "abs"])}(1)",
             () => $"ALTER TABLE {AnyTable} ADD CONSTRAINT {Name()} CHECK ({Expression} IS DISTINCT FROM -1) {Pick(["", "NOT VALID"])}",

@@ -2,7 +2,9 @@ using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>A generated schema arrives as it is, or the move is refused with the name of an object, and psql cannot restore it either.</summary>
+/// <summary>
+/// A generated schema arrives as it is, or the move is refused with the name of an object, and psql cannot restore it either.
+/// </summary>
 [Collection<PublishingGroup>]
 public sealed class RandomSchemaTests(PublishingServers servers, ITestOutputHelper output)
 {
@@ -24,9 +26,11 @@ public sealed class RandomSchemaTests(PublishingServers servers, ITestOutputHelp
 
     private async Task<bool> MoveAsync(int seed)
     {
-        await using var move = await Move.CreateAsync(servers, seed % 4 == 0 ? SwitchoverEngine.Logical : SwitchoverEngine.Changelog, "SELECT");
+        await using var move = await Move.CreateAsync(
+            servers, seed % 4 == 0 ? SwitchoverEngine.Logical : SwitchoverEngine.Changelog, "SELECT");
         move.Limits = new() { HelloWindow = TimeSpan.FromMilliseconds(60), PollInterval = TimeSpan.FromMilliseconds(30) };
-        var attempts = new RandomSchema(seed).Statements().Select(s => $"BEGIN EXECUTE {TableName.Literal(s)}; EXCEPTION WHEN OTHERS THEN NULL; END;");
+        var attempts = new RandomSchema(seed).Statements()
+            .Select(s => $"BEGIN EXECUTE {TableName.Literal(s)}; EXCEPTION WHEN OTHERS THEN NULL; END;");
         await move.OnSourceAsync($"DO {TableName.Literal($"BEGIN {string.Concat(attempts)} END")}");
         string? refusal;
         try
@@ -45,7 +49,8 @@ public sealed class RandomSchemaTests(PublishingServers servers, ITestOutputHelp
             return true;
         }
 
-        Assert.False(await Dumps.CanBeRestoredAsync(move.Options.SourceUri, move.Options.TargetUri), $"psql restores seed {seed}: {refusal}");
+        Assert.False(
+            await Dumps.CanBeRestoredAsync(move.Options.SourceUri, move.Options.TargetUri), $"psql restores seed {seed}: {refusal}");
         Assert.Matches($"{RandomSchema.Mark}[0-9]", refusal);
         return false;
     }

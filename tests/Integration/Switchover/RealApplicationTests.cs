@@ -4,11 +4,16 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>Other people's schemas go from PostgreSQL 15 to 18 and back under writers: each psql script in the folder that PGCLUSTER_TEST_SCHEMAS names.</summary>
+/// <summary>
+/// Other people's schemas go from PostgreSQL 15 to 18 and back under writers: each psql script in the folder that PGCLUSTER_TEST_SCHEMAS
+/// names.
+/// </summary>
 [Trait("Run", "soak")]
 public sealed class RealApplicationTests(ITestOutputHelper output)
 {
-    private const string Counts = "SELECT (xpath('//count/text()', query_to_xml('SELECT count(*) FROM ' || t, false, true, '')))[1]::text::int AS n FROM filler.tables() AS t";
+    private const string Counts =
+        "SELECT (xpath('//count/text()', query_to_xml('SELECT count(*) FROM ' || t, false, true, '')))[1]::text::int AS n FROM "
+            + "filler.tables() AS t";
 
     // For each refusal that an ordinary schema may meet, a query for the statements that its remedy asks for.
     private static readonly Dictionary<string, string> _remedies = new()
@@ -23,9 +28,13 @@ public sealed class RealApplicationTests(ITestOutputHelper output)
     private readonly ConcurrentBag<int> _acknowledged = [];
     private int _entries;
 
-    public static TheoryData<string, SwitchoverEngine> Applications => Environment.GetEnvironmentVariable("PGCLUSTER_TEST_SCHEMAS") is { } folder
-        ? [.. Directory.GetFiles(folder, "*.sql").SelectMany(file => new[] { (file, SwitchoverEngine.Logical), (file, SwitchoverEngine.Changelog) })]
-        : [];
+    public static TheoryData<string, SwitchoverEngine> Applications =>
+        Environment.GetEnvironmentVariable("PGCLUSTER_TEST_SCHEMAS") is { } folder
+            ? [
+                .. Directory.GetFiles(folder, "*.sql")
+                    .SelectMany(file => new[] { (file, SwitchoverEngine.Logical), (file, SwitchoverEngine.Changelog) })
+            ]
+            : [];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -36,7 +45,8 @@ public sealed class RealApplicationTests(ITestOutputHelper output)
         await using var servers = await PublishingServers.StartAsync(15, 18, "postgis");
         await using var move = await Move.CreateAsync(servers, engine, RandomRows.Functions);
         await LoadAsync(servers, move.Options.SourceUri, await File.ReadAllTextAsync(script, Token));
-        await move.OnSourceAsync("DO 'BEGIN FOR i IN 1..200 LOOP PERFORM filler.change(t, ''insert'') FROM filler.tables() AS t; COMMIT; END LOOP; END'");
+        await move.OnSourceAsync(
+            "DO 'BEGIN FOR i IN 1..200 LOOP PERFORM filler.change(t, ''insert'') FROM filler.tables() AS t; COMMIT; END LOOP; END'");
         await FollowRemediesAsync(move);
 
         using var stop = new CancellationTokenSource();
@@ -59,15 +69,22 @@ public sealed class RealApplicationTests(ITestOutputHelper output)
         // Once more without writers, so that both sides hold the last commit.
         await move.SucceedAsync(rollback: true);
         await move.CompleteAsync();
-        Assert.Equal(_acknowledged.Order(), await TwoDatabases.ScalarAsync<int[]>(move.Target, "SELECT array_agg(entry ORDER BY entry) FROM filler.ledger"));
+        Assert.Equal(
+            _acknowledged.Order(),
+            await TwoDatabases.ScalarAsync<int[]>(move.Target, "SELECT array_agg(entry ORDER BY entry) FROM filler.ledger"));
         Assert.Equal("true", await move.OfTargetAsync($"SELECT avg((n > 0)::int) > 0.5 FROM ({Counts}) AS c"));
-        output.WriteLine(await move.OfTargetAsync($"SELECT format('%s rows in %s of %s tables, {_acknowledged.Count} commits', sum(n), count(nullif(n, 0)), count(*)) FROM ({Counts}) AS c"));
-        Assert.Equal((await DumpAsync(servers, move.Options.SourceUri, "--data-only")).Order(), (await DumpAsync(servers, move.Options.TargetUri, "--data-only")).Order());
+        output.WriteLine(await move.OfTargetAsync(
+            $"SELECT format('%s rows in %s of %s tables, {_acknowledged.Count} commits', sum(n), count(nullif(n, 0)), "
+                + $"count(*)) FROM ({Counts}) AS c"));
+        Assert.Equal(
+            (await DumpAsync(servers, move.Options.SourceUri, "--data-only")).Order(),
+            (await DumpAsync(servers, move.Options.TargetUri, "--data-only")).Order());
 
         // Two major versions print one schema differently, so the source's is printed by the target's server.
         var reference = SwitchoverServers.Uri(servers.Target, "postgres");
         await LoadAsync(servers, reference, string.Join('\n', await DumpAsync(servers, move.Options.SourceUri, "--schema-only")));
-        Assert.Equal(await DumpAsync(servers, reference, "--schema-only"), await DumpAsync(servers, move.Options.TargetUri, "--schema-only"));
+        Assert.Equal(
+            await DumpAsync(servers, reference, "--schema-only"), await DumpAsync(servers, move.Options.TargetUri, "--schema-only"));
     }
 
     private async Task FollowRemediesAsync(Move move)
@@ -93,7 +110,9 @@ public sealed class RealApplicationTests(ITestOutputHelper output)
                     var entry = Interlocked.Increment(ref _entries);
                     var kind = (entry % 8) switch { 0 => "delete", < 4 => "update", _ => "insert" };
                     await using var write = new NpgsqlCommand(
-                        $"INSERT INTO filler.ledger (entry) VALUES ({entry}); SELECT filler.change((SELECT t FROM filler.tables() AS t ORDER BY random() LIMIT 1), '{kind}')", connection);
+                        $"INSERT INTO filler.ledger (entry) VALUES ({entry}); SELECT filler.change((SELECT t FROM filler.tables() AS t "
+                            + $"ORDER BY random() LIMIT 1), '{kind}')",
+                        connection);
                     await write.ExecuteNonQueryAsync(Token);
                     _acknowledged.Add(entry);
                     await Task.Delay(20, Token);
@@ -106,16 +125,20 @@ public sealed class RealApplicationTests(ITestOutputHelper output)
         }
     }
 
-    private static Task<string> LoadAsync(PublishingServers servers, string uri, string script) => RunAsync(servers, "psql", ["-Xq", "-v", "ON_ERROR_STOP=1", uri], script);
+    private static Task<string> LoadAsync(PublishingServers servers, string uri, string script) =>
+        RunAsync(servers, "psql", ["-Xq", "-v", "ON_ERROR_STOP=1", uri], script);
 
     /// <summary>The lines of a dump, without comments and the triggers by which the database that was left refuses writes.</summary>
     private static async Task<string[]> DumpAsync(PublishingServers servers, string uri, string part)
     {
         var dump = await RunAsync(servers, "pg_dump", [part, "--exclude-schema=pgcluster_switchover", "--restrict-key=same", uri]);
         return [.. dump.Split("\n--\n").Where(entry => !entry.Contains("pgcluster_switched_over", StringComparison.Ordinal))
-            .SelectMany(entry => entry.Split('\n', StringSplitOptions.RemoveEmptyEntries)).Where(line => !line.StartsWith("--", StringComparison.Ordinal))];
+            .SelectMany(entry => entry.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+            .Where(line => !line.StartsWith("--", StringComparison.Ordinal))];
     }
 
-    private static Task<string> RunAsync(PublishingServers servers, string program, string[] arguments, string? input = null) => ProgramRunner.RunCheckedAsync(
-        new ProgramCommand(Path.Combine(servers.Target.Binaries, program), arguments) { Input = input }, Reason.PlaygroundFailed, TimeSpan.FromMinutes(5), TimeProvider.System, Token);
+    private static Task<string> RunAsync(PublishingServers servers, string program, string[] arguments, string? input = null) =>
+        ProgramRunner.RunCheckedAsync(
+            new ProgramCommand(Path.Combine(servers.Target.Binaries, program), arguments) { Input = input }, Reason.PlaygroundFailed,
+            TimeSpan.FromMinutes(5), TimeProvider.System, Token);
 }

@@ -3,7 +3,9 @@ using Npgsql;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>Clients that insert through a pooler for as long as they live, each on one connection, and remember which server took what.</summary>
+/// <summary>
+/// Clients that insert through a pooler for as long as they live, each on one connection, and remember which server took what.
+/// </summary>
 internal sealed class RouteWriters : IAsyncDisposable
 {
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(20);
@@ -53,7 +55,8 @@ internal sealed class RouteWriters : IAsyncDisposable
             await connection.OpenAsync();
             while (!_stop.IsCancellationRequested)
             {
-                await using var command = new NpgsqlCommand("INSERT INTO route_writes DEFAULT VALUES RETURNING inet_server_port()", connection);
+                await using var command = new NpgsqlCommand(
+                    "INSERT INTO route_writes DEFAULT VALUES RETURNING inet_server_port()", connection);
                 var port = (int)(await command.ExecuteScalarAsync())!;
                 _ports.Enqueue(port);
                 _last[writer] = port;

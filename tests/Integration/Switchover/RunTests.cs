@@ -123,7 +123,8 @@ public sealed class RunTests(PostgresInstance postgres)
     {
         var node = new SwitchoverNode(
             new() { Id = Guid.NewGuid(), CurrentDbId = Guid.Empty, NextDbId = Guid.Empty, Limits = Limits },
-            log, new PostgresSwitchoverControl(pair.Current, Limits), new PauseGroup(), executor, TimeProvider.System, NullLogger<SwitchoverNode>.Instance);
+            log, new PostgresSwitchoverControl(pair.Current, Limits), new PauseGroup(), executor, TimeProvider.System,
+            NullLogger<SwitchoverNode>.Instance);
         await node.StartAsync(Token);
         return node;
     }
@@ -131,7 +132,8 @@ public sealed class RunTests(PostgresInstance postgres)
     private static async Task ReadyAsync(SwitchoverNode leader, int nodes)
     {
         await leader.ResetAsync(Token);
-        var view = await leader.WaitUntilAsync(view => view.State is SwitchoverState.Idle or SwitchoverState.Unknown, Token).WaitAsync(Poll.Budget, Token);
+        var view = await leader.WaitUntilAsync(view => view.State is SwitchoverState.Idle or SwitchoverState.Unknown, Token)
+            .WaitAsync(Poll.Budget, Token);
         Assert.Equal((SwitchoverState.Idle, nodes), (view.State, view.Nodes.Count));
     }
 

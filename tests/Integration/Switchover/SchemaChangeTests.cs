@@ -15,13 +15,21 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         """;
 
     [Theory]
-    [InlineData(SwitchoverEngine.Changelog, "flip", "CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1)", "table public.notes is new")]
-    [InlineData(SwitchoverEngine.Logical, "track", "CREATE TABLE events_2 PARTITION OF events FOR VALUES IN (2); INSERT INTO events VALUES (2)",
+    [InlineData(
+        SwitchoverEngine.Changelog, "flip", "CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1)",
+        "table public.notes is new")]
+    [InlineData(
+        SwitchoverEngine.Logical, "track", "CREATE TABLE events_2 PARTITION OF events FOR VALUES IN (2); INSERT INTO events VALUES (2)",
         "table public.events_2 is new", Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "fence", "ALTER TABLE orders ALTER cents TYPE int USING cents * 100", "column public.orders.cents was changed", Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "catchup", "ALTER TABLE orders ADD extra int; UPDATE orders SET extra = 1", "column public.orders.extra is new", Traits = ["Run", "all"])]
+    [InlineData(
+        SwitchoverEngine.Logical, "fence", "ALTER TABLE orders ALTER cents TYPE int USING cents * 100",
+        "column public.orders.cents was changed", Traits = ["Run", "all"])]
+    [InlineData(
+        SwitchoverEngine.Logical, "catchup", "ALTER TABLE orders ADD extra int; UPDATE orders SET extra = 1",
+        "column public.orders.extra is new", Traits = ["Run", "all"])]
     [InlineData(SwitchoverEngine.Changelog, "copy", "DROP TABLE events_1", "table public.events_1 is gone", Traits = ["Run", "all"])]
-    public async Task A_change_of_tables_stops_the_run_by_name_until_it_is_reset(SwitchoverEngine engine, string step, string change, string named)
+    public async Task A_change_of_tables_stops_the_run_by_name_until_it_is_reset(
+        SwitchoverEngine engine, string step, string change, string named)
     {
         await using var move = await Move.CreateAsync(servers, engine, Schema);
 
@@ -51,8 +59,10 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         await move.SucceedAsync(before: "flip", meanwhile: () =>
         {
             making = move.OnSourceAsync(
-                $"BEGIN ISOLATION LEVEL {isolation}; CREATE SCHEMA unseen; CREATE TABLE unseen.late AS SELECT pg_advisory_lock(1)::text; COMMIT");
-            return Poll.UntilAsync("the statement waits", () => Sql.ScalarAsync<bool>(holder, "SELECT bool_or(NOT granted) FROM pg_locks", token));
+                $"BEGIN ISOLATION LEVEL {isolation}; CREATE SCHEMA unseen; CREATE TABLE unseen.late AS SELECT pg_advisory_lock(1)::text; "
+                    + $"COMMIT");
+            return Poll.UntilAsync(
+                "the statement waits", () => Sql.ScalarAsync<bool>(holder, "SELECT bool_or(NOT granted) FROM pg_locks", token));
         });
 
         await Sql.ExecuteAsync(holder, "SELECT pg_advisory_unlock(1)", token);
@@ -75,7 +85,8 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         report = await move.RunAsync(before: "fence", meanwhile: () => OnOtherAsync("BEGIN; CREATE TABLE late AS SELECT 1"));
         Assert.Contains($"backend {other.ProcessID} in schema public", report.Error, StringComparison.Ordinal);
         await OnOtherAsync("ROLLBACK");
-        report = await move.RunAsync(before: "fence", meanwhile: () => OnOtherAsync("BEGIN; CREATE SCHEMA unseen; CREATE TABLE unseen.late AS SELECT 1"));
+        report = await move.RunAsync(
+            before: "fence", meanwhile: () => OnOtherAsync("BEGIN; CREATE SCHEMA unseen; CREATE TABLE unseen.late AS SELECT 1"));
         Assert.Contains("a table is being made", report.Error, StringComparison.Ordinal);
         await OnOtherAsync("ROLLBACK");
 
@@ -101,7 +112,9 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         const string Extra = "ALTER TABLE orders ADD extra int";
         await using var move = await Move.CreateAsync(servers, engine, Schema);
         await move.SucceedAsync();
-        Assert.Equal(PostgresErrorCodes.ReadOnlySqlTransaction, (await Assert.ThrowsAsync<PostgresException>(() => move.OnSourceAsync(Notes))).SqlState);
+        Assert.Equal(
+            PostgresErrorCodes.ReadOnlySqlTransaction,
+            (await Assert.ThrowsAsync<PostgresException>(() => move.OnSourceAsync(Notes))).SqlState);
         await move.OnSourceAsync("CREATE TEMP TABLE own (id int); DROP TABLE own");
 
         await move.OnTargetAsync($"{Notes}; {Extra}; UPDATE orders SET extra = 1");

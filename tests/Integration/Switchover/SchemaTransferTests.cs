@@ -11,8 +11,10 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     public async Task SW_Schema_goes_over_in_two_parts_with_cycles_and_self_references_and_can_be_taken_back()
     {
         var options = await servers.CreateAsync(
-            Schemas.Hard + "CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.own (id int); CREATE PUBLICATION theirs FOR ALL TABLES",
-            "CREATE TABLE public.was_there (id int); CREATE TYPE public.kept AS ENUM ('x'); CREATE TABLE public.parted (id int) PARTITION BY LIST (id)");
+            Schemas.Hard + "CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.own (id int); "
+                + "CREATE PUBLICATION theirs FOR ALL TABLES",
+            "CREATE TABLE public.was_there (id int); CREATE TYPE public.kept AS ENUM ('x'); CREATE TABLE public.parted (id int) "
+                + "PARTITION BY LIST (id)");
         await using var databases = SwitchoverServers.Open(options);
         using var transfer = new SchemaTransfer(databases, options, null, TimeProvider.System);
 
@@ -52,13 +54,15 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
         await transfer.PostDataAsync(Token);
         await SwitchoverServers.ExecuteAsync(
             options.TargetUri,
-            "ALTER TABLE a DROP CONSTRAINT a_b_fkey; DROP INDEX item_lower; DROP TRIGGER touch ON item; ALTER TABLE part DROP CONSTRAINT part_item_fkey");
+            "ALTER TABLE a DROP CONSTRAINT a_b_fkey; DROP INDEX item_lower; DROP TRIGGER touch ON item; "
+                + "ALTER TABLE part DROP CONSTRAINT part_item_fkey");
 
         using var again = new SchemaTransfer(databases, options, transfer.Before, TimeProvider.System);
         await again.PostDataAsync(Token);
         await AssertSameAsync(databases, options);
         Assert.Equal(2, await CountAsync(databases,
-            "SELECT (SELECT count(*) FROM pg_trigger WHERE tgname = 'touch') + (SELECT count(*) FROM pg_class WHERE relname = 'item_lower')"));
+            "SELECT (SELECT count(*) FROM pg_trigger WHERE tgname = 'touch') + (SELECT count(*) FROM pg_class WHERE relname = "
+                + "'item_lower')"));
         await again.PostDataAsync(Token);
     }
 
@@ -89,7 +93,8 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     public async Task SW_Schema_only_chosen_schemas_go_over()
     {
         const string Two =
-            "CREATE SCHEMA \"My.Schema*\"; CREATE TABLE \"My.Schema*\".t (id int PRIMARY KEY); CREATE SCHEMA other; CREATE TABLE other.t (id int)";
+            "CREATE SCHEMA \"My.Schema*\"; CREATE TABLE \"My.Schema*\".t (id int PRIMARY KEY); CREATE SCHEMA other; "
+                + "CREATE TABLE other.t (id int)";
         var options = await servers.CreateAsync(Two) with { Schemas = ["My.Schema*"] };
         await using var databases = SwitchoverServers.Open(options);
         using var transfer = new SchemaTransfer(databases, options, null, TimeProvider.System);
@@ -111,8 +116,10 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
         Assert.Equal("bb", Assert.Single((await CatalogReader.ReadAsync(databases.Target, options, Token)).Tables).Name.Name);
     }
 
-    private static async Task AssertSameAsync(SwitchoverDatabases databases, SwitchoverOptions options) => Assert.Empty(SchemaComparison.Compare(
-        await CatalogReader.ReadAsync(databases.Source, options, Token), await CatalogReader.ReadAsync(databases.Target, options, Token)));
+    private static async Task AssertSameAsync(SwitchoverDatabases databases, SwitchoverOptions options) =>
+        Assert.Empty(SchemaComparison.Compare(
+            await CatalogReader.ReadAsync(databases.Source, options, Token),
+            await CatalogReader.ReadAsync(databases.Target, options, Token)));
 
     private static async Task<long> CountAsync(SwitchoverDatabases databases, string sql)
     {

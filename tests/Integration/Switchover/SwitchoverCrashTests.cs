@@ -7,7 +7,8 @@ namespace PgCluster.Tests.Integration.Switchover;
 /// <summary>A server that crashes in the middle and comes up again: one database is in charge, and the next run succeeds.</summary>
 public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixture<PublishingServers>
 {
-    private const string Schema = "CREATE TABLE customer (id integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name text, parent integer REFERENCES customer)";
+    private const string Schema =
+        "CREATE TABLE customer (id integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name text, parent integer REFERENCES customer)";
 
     private const string Rows = "INSERT INTO customer (name) SELECT 'c' || g FROM generate_series(1, 1000) g";
 

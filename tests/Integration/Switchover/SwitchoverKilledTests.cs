@@ -23,7 +23,8 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
 
     private static readonly string[] _steps =
     [
-        "announce", "lock", "schema", "track", "copy", "indexes", "guard", "catchup", "verify", "prepare", "pause", "fence", "drain", "sequences", "turn",
+        "announce", "lock", "schema", "track", "copy", "indexes", "guard", "catchup", "verify", "prepare", "pause", "fence", "drain",
+        "sequences", "turn",
         "open", "flip", "done", "seal", "back",
     ];
 
@@ -31,13 +32,15 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
     private static readonly string[] _changelogSteps = ["track", "copy", "catchup", "verify", "drain", "turn", "flip", "back"];
 
     // Before, at and after the change of the database in charge.
-    private static readonly (SwitchoverEngine Engine, string Step)[] _quick = [(SwitchoverEngine.Changelog, "copy"), (SwitchoverEngine.Logical, "flip"), (SwitchoverEngine.Logical, "done")];
+    private static readonly (SwitchoverEngine Engine, string Step)[] _quick =
+        [(SwitchoverEngine.Changelog, "copy"), (SwitchoverEngine.Logical, "flip"), (SwitchoverEngine.Logical, "done")];
 
     public static TheoryData<SwitchoverEngine, string> Steps
     {
         get
         {
-            TheoryData<SwitchoverEngine, string> steps = [.. _steps.Select(s => (SwitchoverEngine.Logical, s)), .. _changelogSteps.Select(s => (SwitchoverEngine.Changelog, s))];
+            TheoryData<SwitchoverEngine, string> steps =
+                [.. _steps.Select(s => (SwitchoverEngine.Logical, s)), .. _changelogSteps.Select(s => (SwitchoverEngine.Changelog, s))];
             foreach (var row in steps.Where(row => !_quick.Contains(row.Data)))
             {
                 row.Traits["Run"] = ["all"];
@@ -51,7 +54,8 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
 
     [Theory]
     [MemberData(nameof(Steps))]
-    public async Task A_client_killed_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(SwitchoverEngine engine, string step)
+    public async Task A_client_killed_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(
+        SwitchoverEngine engine, string step)
     {
         await using var move = await Move.CreateAsync(servers, engine, Schema, Rows);
         await using var switchover = move.Open();
@@ -129,7 +133,8 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         var start = new ProcessStartInfo(
             TestAgent.Path,
             [
-                "switchover", "start", "--source", move.Options.SourceUri, "--target", move.Options.TargetUri, "--hello-window", "0.4", "--yes", "--json",
+                "switchover", "start", "--source", move.Options.SourceUri, "--target", move.Options.TargetUri, "--hello-window", "0.4",
+                "--yes", "--json",
                 .. rollback ? ["--rollback"] : Array.Empty<string>(),
             ])
         {

@@ -39,9 +39,11 @@ public sealed class SwitchoverServers : IAsyncLifetime
         return options;
     }
 
-    internal static SwitchoverDatabases Open(SwitchoverOptions options) => new(options.SourceUri, options.TargetUri, Application, Application);
+    internal static SwitchoverDatabases Open(SwitchoverOptions options) =>
+        new(options.SourceUri, options.TargetUri, Application, Application);
 
-    public static string Uri(PostgresInstance server, string database, string user = "postgres", string host = PostgresInstance.FirstHost) =>
+    public static string Uri(
+        PostgresInstance server, string database, string user = "postgres", string host = PostgresInstance.FirstHost) =>
         string.Create(CultureInfo.InvariantCulture, $"postgresql://{user}@{host}:{server.Port}/{System.Uri.EscapeDataString(database)}");
 
     public static async Task ExecuteAsync(string uri, string sql)

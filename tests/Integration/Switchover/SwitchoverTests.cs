@@ -40,7 +40,9 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
         OperationReport there = await RunAsync(switchover, rollback: false);
         Assert.Equal(move.TargetAddress, there.NewPrimary);
         SwitchoverStatus status = await switchover.GetStatusAsync(Token);
-        Assert.Equal((SwitchoverPointer.UseNextDb, SwitchoverPointer.Idle, move.TargetAddress), (status.SourcePointer, status.TargetPointer, status.InCharge));
+        Assert.Equal(
+            (SwitchoverPointer.UseNextDb, SwitchoverPointer.Idle, move.TargetAddress),
+            (status.SourcePointer, status.TargetPointer, status.InCharge));
         Assert.True(status.WayBack);
         await CommittedAsync(load, 500);
 
@@ -52,7 +54,9 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
         await load.StopAsync();
         OperationReport again = await RunAsync(switchover, rollback: true);
         Assert.Equal(move.TargetAddress, again.NewPrimary);
-        output.WriteLine($"write stop {there.PausedSeconds:0.000} {back.PausedSeconds:0.000} {again.PausedSeconds:0.000} s, longest gap of the writers {load.LongestGap.TotalSeconds:0.000} s");
+        output.WriteLine(
+            $"write stop {there.PausedSeconds:0.000} {back.PausedSeconds:0.000} {again.PausedSeconds:0.000} s, longest gap of the writers "
+                + $"{load.LongestGap.TotalSeconds:0.000} s");
 
         await SettledAsync(switchover);
         await move.AssertEqualAsync();
@@ -73,7 +77,9 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
         OperationReport report = await (await switchover.PrepareAsync(new(rollback, "test", "test@here"), Token)).RunAsync(null, Token);
         foreach (StepReport step in report.Steps)
         {
-            output.WriteLine($"{step.Phase,-8} {step.Name,-10} {(step.Succeeded ? "" : "FAILED"),-6} {step.StartedSeconds,7:0.000} {step.ElapsedSeconds,7:0.000}  {step.Detail}");
+            output.WriteLine(
+                $"{step.Phase,-8} {step.Name,-10} {(step.Succeeded ? "" : "FAILED"),-6} {step.StartedSeconds,7:0.000} "
+                    + $"{step.ElapsedSeconds,7:0.000}  {step.Detail}");
         }
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);

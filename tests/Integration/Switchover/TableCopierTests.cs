@@ -35,7 +35,8 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
         await TwoDatabases.ExecuteAsync(two.Source, "DELETE FROM item WHERE id % 2 = 0; UPDATE item SET v = 'later'");
         await CopyAsync(two, new TableCopyRequest { Run = Guid.NewGuid(), Snapshot = snapshot });
         Assert.Equal(expected, await two.ChecksumsAsync(two.Target));
-        Assert.True(await TwoDatabases.ScalarAsync<long>(two.Target, "SELECT count(*) FROM pgcluster_switchover.copied WHERE parts > 1") > 1);
+        Assert.True(
+            await TwoDatabases.ScalarAsync<long>(two.Target, "SELECT count(*) FROM pgcluster_switchover.copied WHERE parts > 1") > 1);
         Assert.Equal(50_000m, await TwoDatabases.ScalarAsync<decimal>(two.Target, "SELECT sum(rows) FROM pgcluster_switchover.copied"));
     }
 
@@ -43,7 +44,8 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
     public async Task A_row_the_target_refuses_fails_the_copy_with_the_servers_words_and_leaves_no_half_table()
     {
         await using var two = await TwoDatabases.CreateAsync(
-            server, "CREATE TABLE item (id integer PRIMARY KEY, v text)", "INSERT INTO item SELECT g, repeat('x', 1000) FROM generate_series(1, 20000) g");
+            server, "CREATE TABLE item (id integer PRIMARY KEY, v text)",
+            "INSERT INTO item SELECT g, repeat('x', 1000) FROM generate_series(1, 20000) g");
         await TwoDatabases.ExecuteAsync(two.Target, "INSERT INTO item VALUES (10, 'in the way')");
         var error = await Assert.ThrowsAsync<PgClusterException>(() => CopyAsync(two, new TableCopyRequest { Run = Guid.NewGuid() }));
         Assert.Equal(Reason.DataRejected, error.Reason);
@@ -70,5 +72,6 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
             await CatalogReader.ReadAsync(two.Databases.Source, two.Options, Token), request, new Progress<SwitchoverProgress>(), Token);
 
     private static async Task<long> SumAsync(string connectionString, TwoDatabases two) =>
-        (await two.ChecksumsAsync(connectionString)).Values.Sum(v => long.Parse(v.Split(' ')[0], System.Globalization.CultureInfo.InvariantCulture));
+        (await two.ChecksumsAsync(connectionString))
+            .Values.Sum(v => long.Parse(v.Split(' ')[0], System.Globalization.CultureInfo.InvariantCulture));
 }

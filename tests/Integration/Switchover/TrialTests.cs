@@ -20,7 +20,8 @@ public sealed class TrialTests(PublishingServers servers)
 
         var checks = await move.CheckAsync();
 
-        Assert.Contains("2: public.log.doc (json), public.log.places (public.place[]):", checks["LogicalEquality"].Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "2: public.log.doc (json), public.log.places (public.place[]):", checks["LogicalEquality"].Evidence, StringComparison.Ordinal);
         Assert.Contains("1: index bound of public.log", checks["IndexExpressions"].Evidence, StringComparison.Ordinal);
         Assert.Equal(CheckStatus.Failed, checks["LogicalExpressions"].Status);
         Assert.Equal(PostgresInstance.Major >= 18, checks["LogicalGenerated"].Status == CheckStatus.Failed);
@@ -46,7 +47,8 @@ public sealed class TrialTests(PublishingServers servers)
             await move.OnSourceAsync("ALTER FUNCTION known SET search_path = public");
         }
 
-        await move.SucceedAsync(before: "fence", meanwhile: () => move.OnSourceAsync("INSERT INTO kinds VALUES ('pen'); INSERT INTO things VALUES (0, 'pen')"));
+        await move.SucceedAsync(
+            before: "fence", meanwhile: () => move.OnSourceAsync("INSERT INTO kinds VALUES ('pen'); INSERT INTO things VALUES (0, 'pen')"));
 
         await move.AssertEqualAsync();
     }
@@ -62,7 +64,9 @@ public sealed class TrialTests(PublishingServers servers)
         await File.WriteAllLinesAsync(rules, [$"host all {move.Name} all reject", .. await File.ReadAllLinesAsync(rules, token)], token);
         await move.OnSourceAsync($"CREATE ROLE {move.Name} SUPERUSER LOGIN; SELECT pg_reload_conf()");
         move.Options = move.Options with { SourceUri = $"postgresql:///{move.Name}?user={move.Name}&port={servers.Source.Port}" };
-        await Poll.UntilAsync("the remedy names the socket", async () => (await move.CheckAsync())["SourceReachable"].Remedy.Contains("add host=/", StringComparison.Ordinal));
+        await Poll.UntilAsync(
+            "the remedy names the socket",
+            async () => (await move.CheckAsync())["SourceReachable"].Remedy.Contains("add host=/", StringComparison.Ordinal));
 
         var folder = await TwoDatabases.ScalarAsync<string>(move.Source, "SHOW unix_socket_directories");
         move.Options = move.Options with { SourceUri = $"{move.Options.SourceUri}&host={folder}" };
@@ -75,7 +79,11 @@ public sealed class TrialTests(PublishingServers servers)
     public async Task A_server_that_does_not_get_into_the_other_is_found_and_each_has_its_own_address_on_the_way_back()
     {
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, "CREATE TABLE t (id int PRIMARY KEY)");
-        move.Options = move.Options with { SourceUriForTarget = move.Options.SourceUri, TargetUriForSource = SwitchoverServers.Uri(servers.Target, "missing") };
+        move.Options = move.Options with
+        {
+            SourceUriForTarget = move.Options.SourceUri,
+            TargetUriForSource = SwitchoverServers.Uri(servers.Target, "missing")
+        };
         var checks = await move.CheckAsync();
         Assert.Equal((CheckStatus.Passed, CheckStatus.Failed), (checks["LogicalRoute"].Status, checks["LogicalWayBackRoute"].Status));
         Assert.Contains("\"missing\" does not exist", checks["LogicalWayBackRoute"].Evidence, StringComparison.Ordinal);
@@ -85,13 +93,15 @@ public sealed class TrialTests(PublishingServers servers)
         await move.SucceedAsync();
         await move.SucceedAsync(rollback: true);
 
-        Assert.Contains($"port={servers.Source.Port}", await move.OfTargetAsync("SELECT subconninfo FROM pg_subscription"), StringComparison.Ordinal);
+        Assert.Contains(
+            $"port={servers.Source.Port}", await move.OfTargetAsync("SELECT subconninfo FROM pg_subscription"), StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_subscriber_who_is_no_superuser_needs_a_password_and_takes_it_from_the_file()
     {
-        await using var own = await PublishingServers.StartAsync(Math.Max(17, PostgresInstance.Major), Math.Max(17, PostgresInstance.Major));
+        await using var own = await PublishingServers.StartAsync(
+            Math.Max(17, PostgresInstance.Major), Math.Max(17, PostgresInstance.Major));
         const string Table = "SET ROLE mover; CREATE TABLE t (id int PRIMARY KEY)";
         const string Role = @"CREATE ROLE mover LOGIN REPLICATION PASSWORD 'a:b\c' IN ROLE pg_create_subscription";
         await own.Source.ExecuteAsync(Role);
@@ -101,7 +111,8 @@ public sealed class TrialTests(PublishingServers servers)
         var rules = await TwoDatabases.ScalarAsync<string>(move.Source, "SHOW hba_file");
         move.Options = move.Options with
         {
-            SourceUri = $"{SwitchoverServers.Uri(own.Source, move.Name, "mover")}?passfile={rules}.pass", TargetUri = SwitchoverServers.Uri(own.Target, move.Name, "mover"),
+            SourceUri = $"{SwitchoverServers.Uri(own.Source, move.Name, "mover")}?passfile={rules}.pass",
+            TargetUri = SwitchoverServers.Uri(own.Target, move.Name, "mover"),
             CopySchema = false, WayBack = false,
         };
         var checks = await move.CheckAsync();
@@ -115,10 +126,13 @@ public sealed class TrialTests(PublishingServers servers)
             File.SetUnixFileMode(rules + ".pass", UnixFileMode.UserRead | UnixFileMode.UserWrite);
         }
 
-        await File.WriteAllLinesAsync(rules, ["host all mover 127.0.0.0/8 scram-sha-256", .. await File.ReadAllLinesAsync(rules, token)], token);
+        await File.WriteAllLinesAsync(
+            rules, ["host all mover 127.0.0.0/8 scram-sha-256", .. await File.ReadAllLinesAsync(rules, token)], token);
         await own.Source.ExecuteAsync("ALTER SYSTEM SET max_slot_wal_keep_size = '1GB'");
         await own.Source.ExecuteAsync("SELECT pg_reload_conf()");
-        await Poll.UntilAsync("a password is missed", async () => (await move.CheckAsync())["SourceReachable"].Remedy.Contains("password", StringComparison.Ordinal));
+        await Poll.UntilAsync(
+            "a password is missed",
+            async () => (await move.CheckAsync())["SourceReachable"].Remedy.Contains("password", StringComparison.Ordinal));
         await File.AppendAllLinesAsync(rules + ".pass", [@"*:*:*:mover:a\:b\\c"], token);
         await own.Target.ExecuteAsync("GRANT SET ON PARAMETER session_replication_role TO mover");
 

@@ -9,7 +9,10 @@ using PgCluster.Tests.Integration.Handoff;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>The leader's agent is followed again and again while new connections come all the time and streams are open: nobody is refused or reset, and it goes on leading.</summary>
+/// <summary>
+/// The leader's agent is followed again and again while new connections come all the time and streams are open: nobody is refused or reset,
+/// and it goes on leading.
+/// </summary>
 [Collection(UpgradeLoadGroup.Name)]
 [Trait("Run", "all")]
 public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
@@ -69,10 +72,12 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
                 var (ended, seconds) = LastDrain(name);
                 Assert.Equal(Streams, ended);
                 Assert.True(seconds > (UpgradeLab.DrainTimeout - ClockStep).TotalSeconds, $"its streams went on for {seconds} s");
-                await Poll.UntilAsync($"all streams are open after upgrade {i}", () => watchers.All(w => w.Opened == i + 1 || w.Failure is not null));
+                await Poll.UntilAsync(
+                    $"all streams are open after upgrade {i}", () => watchers.All(w => w.Opened == i + 1 || w.Failure is not null));
                 Assert.All(watchers, w => Assert.Null(w.Failure));
                 Assert.All(watchers, w => Assert.Equal(i, w.Ended.Count));
-                Assert.All(watchers, w => Assert.True(Stopwatch.GetElapsedTime(began, w.Ended[^1]) >= UpgradeLab.DrainTimeout, "a stream was ended before its deadline"));
+                Assert.All(watchers, w => Assert.True(
+                    Stopwatch.GetElapsedTime(began, w.Ended[^1]) >= UpgradeLab.DrainTimeout, "a stream was ended before its deadline"));
                 longestDrain = watchers.Select(w => Stopwatch.GetElapsedTime(began, w.Ended[^1])).Append(longestDrain).Max();
                 Assert.Empty(load.Failures);
             }
@@ -87,7 +92,10 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
             }
 
             TestContext.Current.SendDiagnosticMessage(
-                $"{upgrades} upgrades: {load}, {load.Failures.Count} failed; {Streams} streams, {watchers.Sum(w => w.Ended.Count)} ended at a deadline, at most {longestDrain.TotalSeconds:0.0} s after the successor's start, {watchers.Count(w => w.Failure is not null)} otherwise; nobody accepted for {string.Join(", ", lab.Gaps("agent-" + primary).Select(g => $"{g.TotalMilliseconds:0}"))} ms");
+                $"{upgrades} upgrades: {load}, {load.Failures.Count} failed; {Streams} streams, {watchers.Sum(w => w.Ended.Count)} ended "
+                    + $"at a deadline, at most {longestDrain.TotalSeconds:0.0} s after the successor's start, "
+                    + $"{watchers.Count(w => w.Failure is not null)} otherwise; nobody accepted for "
+                    + $"{string.Join(", ", lab.Gaps("agent-" + primary).Select(g => $"{g.TotalMilliseconds:0}"))} ms");
         }
 
         Assert.Empty(load.Failures);
@@ -121,10 +129,14 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
         return seen;
     }
 
-    /// <summary>What the last process that was followed has logged: how many streams it told to end, and how long they had gone on.</summary>
+    /// <summary>
+    /// What the last process that was followed has logged: how many streams it told to end, and how long they had gone on.
+    /// </summary>
     private (int Count, double Seconds) LastDrain(string name)
     {
-        var line = JsonElement.Parse(File.ReadLines(FileOf(name)).Last(line => line.Contains("Streams that are told to end", StringComparison.Ordinal))).GetProperty("State");
+        var line = JsonElement.Parse(
+            File.ReadLines(FileOf(name)).Last(line => line.Contains("Streams that are told to end", StringComparison.Ordinal)))
+            .GetProperty("State");
         return (line.GetProperty("Count").GetInt32(), line.GetProperty("Seconds").GetDouble());
     }
 

@@ -44,7 +44,8 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
             }
         }, Token)).Append(Task.Run(async () =>
         {
-            // As a load balancer, which takes a server out after two looks in two seconds that failed: on a busy machine the agent's own look at its server may be late.
+            // As a load balancer, which takes a server out after two looks in two seconds that failed: on a busy machine the agent's own
+            // look at its server may be late.
             var address = new Uri($"http://{lab.Config.Nodes.Single(n => n.Name == primary).Http}/primary");
             var good = Stopwatch.GetTimestamp();
             while (!stop.IsCancellationRequested)
@@ -72,7 +73,8 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         await stop.CancelAsync();
         await Task.WhenAll(callers);
         var gaps = lab.Gaps("agent-" + primary).TakeLast(5).ToArray();
-        TestContext.Current.SendDiagnosticMessage($"nobody accepted for {string.Join(", ", gaps.Select(g => $"{g.TotalMilliseconds:0}"))} ms");
+        TestContext.Current.SendDiagnosticMessage(
+            $"nobody accepted for {string.Join(", ", gaps.Select(g => $"{g.TotalMilliseconds:0}"))} ms");
         Assert.Equal(5, gaps.Length);
         Assert.Empty(failures);
         Assert.True(answers > 50, $"{answers} answers");
@@ -97,13 +99,16 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         var paused = await keeper.GetAsync(Token);
         Assert.Equal((PoolerState.Paused, "op1", "ann"), (paused.State, paused.Lease?.Id, paused.Lease?.Holder));
         Assert.Equal(Reason.LockHeld, (await Assert.ThrowsAsync<PgClusterException>(() => keeper.ResumeAsync("another", Token))).Reason);
-        Assert.Equal(Reason.Cancelled, (await Assert.ThrowsAsync<PgClusterException>(() => keeper.PauseAsync("op0", "ann", TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1), Token))).Reason);
+        Assert.Equal(Reason.Cancelled, (await Assert.ThrowsAsync<PgClusterException>(
+            () => keeper.PauseAsync("op0", "ann", TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1), Token))).Reason);
 
         // Shorter now, and it is the next one's to end.
         await keeper.PauseAsync("op1", "ann", TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(6), Token);
         await FollowAsync("agent-" + node);
         await Poll.UntilAsync("the pause is over", async () => (await keeper.GetAsync(Token)).State == PoolerState.Active);
-        Assert.Equal(("op1", "its expiry was over"), ((await keeper.GetAsync(Token)).LastPause?.Id, (await keeper.GetAsync(Token)).LastPause?.EndedBy));
+        Assert.Equal(
+            ("op1", "its expiry was over"),
+            ((await keeper.GetAsync(Token)).LastPause?.Id, (await keeper.GetAsync(Token)).LastPause?.EndedBy));
         await lab.WaitUntilSoundAsync();
     }
 
@@ -145,7 +150,9 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
             }
         }
 
-        await Poll.UntilAsync("its agent answers", async () => (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.Name == node && n.State == NodeState.Running));
+        await Poll.UntilAsync(
+            "its agent answers",
+            async () => (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.Name == node && n.State == NodeState.Running));
         await FollowAsync(name, old);
         await lab.WaitUntilSoundAsync();
     }
@@ -185,7 +192,9 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
         Assert.True(survivors > 0, LogOf(name));
         await lab.WaitUntilLedAsync();
-        Assert.Equal((primary, before!.Timeline, postmaster), ((await LeaderAsync())!.Node, (await LeaderAsync())!.Timeline, lab.Postmaster(primary)));
+        Assert.Equal(
+            (primary, before!.Timeline, postmaster),
+            ((await LeaderAsync())!.Node, (await LeaderAsync())!.Timeline, lab.Postmaster(primary)));
         await FollowAsync(name);
         await lab.WaitUntilSoundAsync();
     }
@@ -202,14 +211,21 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         await keeper.PauseAsync("op1", "ann", TimeSpan.FromSeconds(10), TimeSpan.FromMinutes(5), Token);
         for (var i = 0; i < 3; i++)
         {
-            string[] arguments = ["--dir", lab.DirectoryOf("supervise-" + node), "--id", $"stranger{i}", "--state-version", "1", "--state", "refuse-Final", "--ready"];
-            await using var stranger = ClusterLab.Account is { } account ? DaemonProcess.StartAs(account, arguments) : DaemonProcess.Start(arguments);
+            string[] arguments =
+            [
+                "--dir", lab.DirectoryOf("supervise-" + node), "--id", $"stranger{i}", "--state-version", "1", "--state", "refuse-Final",
+                "--ready"
+            ];
+            await using var stranger = ClusterLab.Account is { } account
+                ? DaemonProcess.StartAs(account, arguments)
+                : DaemonProcess.Start(arguments);
             Assert.StartsWith("StateRefused", await stranger.SaysAsync("failed"), StringComparison.Ordinal);
             Assert.True(stranger.HasSaid("adopted Preview"));
         }
 
         Assert.True(old.IsRunning);
-        await Poll.UntilAsync("the agent is at work again", async () => (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.Name == node && n is { Role: NodeRole.Primary, State: NodeState.Running }));
+        await Poll.UntilAsync("the agent is at work again", async () =>
+            (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.Name == node && n is { Role: NodeRole.Primary, State: NodeState.Running }));
         Assert.Equal("op1", (await keeper.GetAsync(Token)).Lease?.Id);
         Assert.True(await keeper.ResumeAsync("op1", Token));
         await lab.WaitUntilSoundAsync();
@@ -257,7 +273,9 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         await lab.WaitUntilSoundAsync();
     }
 
-    private int LeftToStreams(string name) => File.ReadLines(lab.Info.Processes.Single(p => p.Name == name).LogFile).Count(line => line.Contains("Streams that go on here", StringComparison.Ordinal));
+    private int LeftToStreams(string name) =>
+        File.ReadLines(lab.Info.Processes.Single(p => p.Name == name).LogFile)
+            .Count(line => line.Contains("Streams that go on here", StringComparison.Ordinal));
 
     /// <summary>Whether a process came to work; false when it has ended.</summary>
     private async Task<bool> AnswersOrEndsAsync(string node, ProcessIdentity process)
@@ -265,13 +283,16 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         var answers = false;
         await Poll.UntilAsync(
             $"pid {process.Pid} is at work as the agent of {node}, or has ended",
-            async () => !process.IsRunning || (answers = (await lab.Cluster.GetDaemonsAsync(Token)).Daemons.Any(d => d.Pid == process.Pid && d.State == DaemonState.Running)));
+            async () => !process.IsRunning
+                || (answers = (await lab.Cluster.GetDaemonsAsync(Token))
+                    .Daemons.Any(d => d.Pid == process.Pid && d.State == DaemonState.Running)));
         return answers;
     }
 
     private async Task<LeaderRecord?> LeaderAsync() => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value);
 
-    private string LogOf(string name) => string.Join('\n', File.ReadLines(lab.Info.Processes.Single(p => p.Name == name).LogFile).TakeLast(60));
+    private string LogOf(string name) =>
+        string.Join('\n', File.ReadLines(lab.Info.Processes.Single(p => p.Name == name).LogFile).TakeLast(60));
 
     /// <summary>Starts another one, and waits until the one before it has ended.</summary>
     private Task FollowAsync(string name) => FollowAsync(name, lab.Process(name));

@@ -8,7 +8,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>Real daemons that are asked who they are, and told to be followed, rehearsed and stopped, as Update-PgDaemon and its kin do it.</summary>
+/// <summary>
+/// Real daemons that are asked who they are, and told to be followed, rehearsed and stopped, as Update-PgDaemon and its kin do it.
+/// </summary>
 [Collection<UpgradeCluster>]
 public sealed class DaemonUpgradeTests(UpgradeLab lab)
 {
@@ -22,7 +24,8 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
         Assert.Empty(silent);
         Assert.Equal(
-            lab.Config.Nodes.Select(n => $"supervise-{n.Name}").Concat(lab.Config.Poolers.Select(p => $"proxy-{p.Name}")).Order(StringComparer.Ordinal),
+            lab.Config.Nodes.Select(n => $"supervise-{n.Name}").Concat(lab.Config.Poolers.Select(p => $"proxy-{p.Name}"))
+                .Order(StringComparer.Ordinal),
             daemons.Where(d => d.State == DaemonState.Running).Select(d => d.Name));
         foreach (var node in lab.Config.Nodes)
         {
@@ -59,7 +62,9 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         Assert.Equal(before.Keys.Order(StringComparer.Ordinal), after.Keys.Order(StringComparer.Ordinal));
         Assert.All(after, d => Assert.NotEqual(before[d.Key].Pid, d.Value.Pid));
         Assert.All(before.Values, d => Assert.Null(ProcessIdentity.Find(d.Pid)));
-        Assert.All(after.Values, d => Assert.Equal(before[d.Name].Listeners.Order(StringComparer.Ordinal), d.Listeners.Order(StringComparer.Ordinal)));
+        Assert.All(
+            after.Values,
+            d => Assert.Equal(before[d.Name].Listeners.Order(StringComparer.Ordinal), d.Listeners.Order(StringComparer.Ordinal)));
         Assert.Equal((leader!.Node, leader.Timeline), ((await LeaderAsync())!.Node, (await LeaderAsync())!.Timeline));
         Assert.Contains(await lab.Cluster.GetHistoryAsync(Token), h => h.Id == report.Id && h.Kind == "upgrade");
         await lab.WaitUntilSoundAsync();
@@ -113,9 +118,11 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         }
 
         Assert.True((await RunningAsync())[agent.Name].IsSameProcessAs(agent));
-        Assert.Contains((await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed && d.StartedBy == agent.Pid && d.Error!.Contains("ended with", StringComparison.Ordinal));
+        Assert.Contains((await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed
+            && d.StartedBy == agent.Pid && d.Error!.Contains("ended with", StringComparison.Ordinal));
         await UpgradeAsync(agent.Name);
-        Assert.DoesNotContain((await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed);
+        Assert.DoesNotContain(
+            (await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed);
         await lab.WaitUntilSoundAsync();
     }
 
@@ -128,9 +135,12 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         var old = (await RunningAsync())[name];
         await UpgradeAsync(name);
 
-        Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.StopDaemonAsync(old, null, Poll.Budget, Token))).Reason);
+        Assert.Equal(
+            Reason.PlanStale,
+            (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.StopDaemonAsync(old, null, Poll.Budget, Token))).Reason);
         var unknown = (await lab.Cluster.PrepareAsync(new DaemonUpgradeRequest { Names = ["supervise-pg77"] }, Token)).Plan;
-        Assert.Contains(unknown.Checks, c => c is { Name: "DaemonKnown", Status: CheckStatus.Failed } && c.Evidence.Contains("supervise-pg77", StringComparison.Ordinal));
+        Assert.Contains(unknown.Checks, c =>
+            c is { Name: "DaemonKnown", Status: CheckStatus.Failed } && c.Evidence.Contains("supervise-pg77", StringComparison.Ordinal));
         Assert.Empty(unknown.Steps);
     }
 
@@ -258,7 +268,8 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{string.Join('\n', report.Steps)}");
     }
 
-    private async Task<Dictionary<string, ClusterDaemon>> RunningAsync() => (await lab.Cluster.GetDaemonsAsync(Token)).Daemons.Where(d => d.State == DaemonState.Running).ToDictionary(d => d.Name);
+    private async Task<Dictionary<string, ClusterDaemon>> RunningAsync() =>
+        (await lab.Cluster.GetDaemonsAsync(Token)).Daemons.Where(d => d.State == DaemonState.Running).ToDictionary(d => d.Name);
 
     private async Task<LeaderRecord?> LeaderAsync() => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value);
 }

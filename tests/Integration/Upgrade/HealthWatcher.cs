@@ -7,7 +7,10 @@ using HealthClient = Grpc.Health.V1.Health.HealthClient;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>A client that always has a Watch of the health service open, over a connection of its own; when it is told that the process was replaced, it opens the next one.</summary>
+/// <summary>
+/// A client that always has a Watch of the health service open, over a connection of its own; when it is told that the process was
+/// replaced, it opens the next one.
+/// </summary>
 internal sealed class HealthWatcher : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
@@ -69,7 +72,8 @@ internal sealed class HealthWatcher : IAsyncDisposable
 
                 Failure = "the stream ended with Ok";
             }
-            catch (RpcException e) when (e.StatusCode == StatusCode.Unavailable && e.Status.Detail.Contains("was replaced", StringComparison.Ordinal))
+            catch (RpcException e)
+                when (e.StatusCode == StatusCode.Unavailable && e.Status.Detail.Contains("was replaced", StringComparison.Ordinal))
             {
                 lock (_sync)
                 {

@@ -7,7 +7,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>Agents and proxies of the first release and today's in one cluster, as they are while an upgrade rolls, and while it is taken back.</summary>
+/// <summary>
+/// Agents and proxies of the first release and today's in one cluster, as they are while an upgrade rolls, and while it is taken back.
+/// </summary>
 [Trait("Run", "soak")]
 [Collection(nameof(ReleasedAgent))]
 public sealed class MixedVersionTests(UpgradeLab lab, FirstRelease released) : IClassFixture<UpgradeLab>, IClassFixture<FirstRelease>
@@ -19,7 +21,8 @@ public sealed class MixedVersionTests(UpgradeLab lab, FirstRelease released) : I
     {
         released.Require();
         await lab.WaitUntilSoundAsync();
-        var (old, _) = await AgentProgram.PrepareAsync(released.Program, ClusterLab.Account, Path.Combine(lab.Info.Path, "released"), TimeProvider.System, Token);
+        var (old, _) = await AgentProgram.PrepareAsync(
+            released.Program, ClusterLab.Account, Path.Combine(lab.Info.Path, "released"), TimeProvider.System, Token);
 
         // One node and one application host keep today's.
         await using (var meter = await lab.StartWritersAsync(8))
@@ -91,10 +94,12 @@ public sealed class MixedVersionTests(UpgradeLab lab, FirstRelease released) : I
         // Just after a promotion the lists of earlier primaries still count, and an election would need this node's vote.
         await Poll.UntilAsync(
             "only its own list counts",
-            async () => (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Synchronous is { } policy && policy.InForce.All(p => p.Primary == primary));
+            async () => (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Synchronous is { } policy
+                && policy.InForce.All(p => p.Primary == primary));
         await lab.KillAsync(agent);
         lab.Postmaster(primary).Signal(UnixSignal.Kill);
-        await Poll.UntilAsync("another one leads", async () => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value)?.Node is { } leader && leader != primary);
+        await Poll.UntilAsync("another one leads", async () =>
+            LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value)?.Node is { } leader && leader != primary);
         await lab.StartAgainAsync(agent);
         await lab.WaitUntilSoundAsync();
         var gap = await meter.StopAsync(CancellationToken.None);

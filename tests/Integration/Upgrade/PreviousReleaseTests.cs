@@ -43,7 +43,8 @@ public sealed class PreviousReleaseTests(PreviousReleaseLab lab) : IClassFixture
         await lab.SettledNodesAsync();
         Assert.Null((await lab.Store.GetLastLeaderAsync(Token))!.Flushed);
 
-        var daemons = lab.Info.Processes.Select(p => p.Name).Where(name => name.Split('-')[0] is "agent" or "proxy" && name != "agent-" + nodes[1]);
+        var daemons = lab.Info.Processes.Select(p => p.Name)
+            .Where(name => name.Split('-')[0] is "agent" or "proxy" && name != "agent-" + nodes[1]);
         foreach (var daemon in daemons)
         {
             await lab.ReplaceAsync(daemon, current);
@@ -52,6 +53,7 @@ public sealed class PreviousReleaseTests(PreviousReleaseLab lab) : IClassFixture
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.True(gap.ClientErrors == 0, string.Join("; ", gap.Errors));
         Assert.Equal((0L, 0L, nodes[0]), (gap.LostCommits, gap.DoubledCommits, await lab.PrimaryAsync()));
-        await Poll.UntilAsync("the leader records its flush position", async () => (await lab.Store.GetLastLeaderAsync(Token))?.Flushed is not null);
+        await Poll.UntilAsync(
+            "the leader records its flush position", async () => (await lab.Store.GetLastLeaderAsync(Token))?.Flushed is not null);
     }
 }

@@ -3,7 +3,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>The agent of a release, built once from the repository's own history: what is installed in the field has to work beside today's.</summary>
+/// <summary>
+/// The agent of a release, built once from the repository's own history: what is installed in the field has to work beside today's.
+/// </summary>
 /// <param name="release">The release's commit.</param>
 public abstract class ReleasedAgent(string release) : IAsyncLifetime
 {
@@ -22,10 +24,12 @@ public abstract class ReleasedAgent(string release) : IAsyncLifetime
 
         var source = Path.Combine(_folder, "source");
         Directory.CreateDirectory(source);
-        var repository = AppContext.BaseDirectory[..AppContext.BaseDirectory.IndexOf($"{Path.DirectorySeparatorChar}artifacts{Path.DirectorySeparatorChar}", StringComparison.Ordinal)];
+        var repository = AppContext.BaseDirectory[..AppContext.BaseDirectory.IndexOf(
+            $"{Path.DirectorySeparatorChar}artifacts{Path.DirectorySeparatorChar}", StringComparison.Ordinal)];
         _missing = await RunAsync("git", "-C", repository, "archive", "--output", source + ".tar", release)
             ?? await RunAsync("tar", "-xf", source + ".tar", "-C", source)
-            ?? await RunAsync("dotnet", "publish", Path.Combine(source, "src", "PgCluster.Agent"), "-c", "Release", "-o", Path.Combine(_folder, "new"));
+            ?? await RunAsync(
+                "dotnet", "publish", Path.Combine(source, "src", "PgCluster.Agent"), "-c", "Release", "-o", Path.Combine(_folder, "new"));
         if (_missing is null)
         {
             // Last, so that it stands for a whole one.
@@ -54,7 +58,8 @@ public abstract class ReleasedAgent(string release) : IAsyncLifetime
     // What went wrong; null when nothing did.
     private static async Task<string?> RunAsync(string program, params string[] arguments)
     {
-        using var process = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
+        using var process = Process.Start(
+            new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
         var output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
         await process.WaitForExitAsync();
         return process.ExitCode == 0 ? null : $"{program} failed: {string.Concat(output).Trim()}";

@@ -50,12 +50,14 @@ public sealed class ReloadTests(UpgradeLab lab)
         await lab.WaitUntilSoundAsync();
     }
 
-    private async Task<string> ActivePidAsync() => (await File.ReadAllTextAsync(Path.Combine(lab.DirectoryOf(Daemon), "owner"), Token)).Trim();
+    private async Task<string> ActivePidAsync() =>
+        (await File.ReadAllTextAsync(Path.Combine(lab.DirectoryOf(Daemon), "owner"), Token)).Trim();
 
     // The daemon's own program, which its user may run.
     private async Task<ProgramResult> ReloadAsync(string configFile, string pid)
     {
-        var words = (await File.ReadAllTextAsync($"/proc/{await ActivePidAsync()}/cmdline", Token)).Split('\0').TakeWhile(w => w != "proxy").ToArray();
+        var words = (await File.ReadAllTextAsync($"/proc/{await ActivePidAsync()}/cmdline", Token)).Split('\0').TakeWhile(w => w != "proxy")
+            .ToArray();
         var command = new ProgramCommand(words[0], [.. words[1..], "daemons", "reload", pid, "--config-file", configFile])
         {
             Account = ClusterLab.Account,

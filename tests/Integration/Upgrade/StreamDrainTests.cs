@@ -91,7 +91,9 @@ public sealed class StreamDrainTests : IAsyncDisposable
         Assert.False(ending.IsCompleted);
         await signal.CancelAsync();
         await ending.WaitAsync(Poll.Budget, Token);
-        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(async () => await watch.ResponseStream.MoveNext(Token))).StatusCode);
+        Assert.Equal(
+            StatusCode.Unavailable,
+            (await Assert.ThrowsAsync<RpcException>(async () => await watch.ResponseStream.MoveNext(Token))).StatusCode);
     }
 
     [Fact]
@@ -207,20 +209,27 @@ public sealed class StreamDrainTests : IAsyncDisposable
     {
         await StartAsync();
         var address = new HostPort("127.0.0.1", _ports.Take());
-        await using var listener = DaemonServer.CreatePlainText(address, new ClusterConfig { Name = "it", Agent = new AgentConfig { PgcmClients = [clients] } }, _handoff, TimeProvider.System);
-        listener.Serve(Protos.Pgcm.Failover.BindService(new PgcmFailoverService([], new Migration(Task.FromResult(("pg02", "127.0.0.1"))), TimeProvider.System)));
+        await using var listener = DaemonServer.CreatePlainText(
+            address, new ClusterConfig { Name = "it", Agent = new AgentConfig { PgcmClients = [clients] } }, _handoff, TimeProvider.System);
+        listener.Serve(Protos.Pgcm.Failover.BindService(
+            new PgcmFailoverService([], new Migration(Task.FromResult(("pg02", "127.0.0.1"))), TimeProvider.System)));
         await listener.StartAsync();
         listener.Open();
         using var channel = GrpcConnection.Open(new Uri($"http://{address}"));
 
-        var refusal = await Record.ExceptionAsync(async () => await new Protos.Pgcm.Failover.FailoverClient(channel).migrateAsync(new Protos.Pgcm.Empty(), cancellationToken: Token));
+        var refusal = await Record.ExceptionAsync(async () =>
+            await new Protos.Pgcm.Failover.FailoverClient(channel).migrateAsync(new Protos.Pgcm.Empty(), cancellationToken: Token));
 
         Assert.Equal(isServed ? null : StatusCode.PermissionDenied, ((RpcException?)refusal)?.StatusCode);
     }
 
     private async Task StartAsync(TimeSpan? drainTimeout = null)
     {
-        var config = new ClusterConfig { Name = "demo", Agent = new AgentConfig { HandoffDirectory = _directory, DrainTimeout = drainTimeout ?? DrainTimeout } };
+        var config = new ClusterConfig
+        {
+            Name = "demo",
+            Agent = new AgentConfig { HandoffDirectory = _directory, DrainTimeout = drainTimeout ?? DrainTimeout }
+        };
         _handoff = await DaemonHandoff.StartAsync(config, "daemon", rehearses: false, TimeProvider.System, NullLogger.Instance, Token);
         _server = DaemonServer.Create(_address, null, new ClusterConfig { Name = "it" }, _handoff, TimeProvider.System);
         _server.Serve();

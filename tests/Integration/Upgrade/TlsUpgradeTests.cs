@@ -18,7 +18,8 @@ public sealed class TlsUpgradeTests(FirstRelease released) : IClassFixture<First
         await using var lab = new Lab(released.Program);
         await lab.InitializeAsync();
         await lab.WaitUntilSoundAsync();
-        var (today, _) = await AgentProgram.PrepareAsync(TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "today"), TimeProvider.System, Token);
+        var (today, _) = await AgentProgram.PrepareAsync(
+            TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "today"), TimeProvider.System, Token);
         var server = lab.Postmaster("pg01");
 
         await using var meter = await lab.StartWritersAsync(4);
@@ -48,6 +49,7 @@ public sealed class TlsUpgradeTests(FirstRelease released) : IClassFixture<First
 
         protected override bool Tls => true;
 
-        private protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new AgentLauncher(program), () => PlaygroundPrograms.Find());
+        private protected override PlaygroundManager MakeManager() =>
+            new(null, TimeProvider.System, _ => new AgentLauncher(program), () => PlaygroundPrograms.Find());
     }
 }

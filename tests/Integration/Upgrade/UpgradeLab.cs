@@ -15,7 +15,8 @@ public class UpgradeLab : ClusterLab
     /// <summary>How long streams go on in a process that was followed.</summary>
     public static TimeSpan DrainTimeout { get; } = TimeSpan.FromSeconds(5);
 
-    protected override Dictionary<string, string> Settings => new() { ["agent.handoff_directory"] = _directory, ["agent.drain_timeout"] = "5s" };
+    protected override Dictionary<string, string> Settings =>
+        new() { ["agent.handoff_directory"] = _directory, ["agent.drain_timeout"] = "5s" };
 
     /// <summary>Where a daemon of the cluster finds the one before it.</summary>
     public string DirectoryOf(string daemon) => Path.Combine(_directory, Config.Name, daemon);
@@ -35,7 +36,8 @@ public class UpgradeLab : ClusterLab
     {
         List<TimeSpan> gaps = [];
         DateTimeOffset? stopped = null;
-        foreach (var line in File.ReadLines(Info.Processes.Single(p => p.Name == name).LogFile).Where(line => line.Contains("Accepts ", StringComparison.Ordinal)))
+        foreach (var line in File.ReadLines(Info.Processes.Single(p => p.Name == name).LogFile)
+            .Where(line => line.Contains("Accepts ", StringComparison.Ordinal)))
         {
             var entry = JsonElement.Parse(line);
             var at = entry.GetProperty("Timestamp").GetDateTimeOffset();

@@ -24,8 +24,13 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         {
             Name = "simulated",
             Nodes = [.. nodes],
-            Poolers = [.. dice.Shuffle(nodes).Take(2).Select(n => new PoolerConfig { Name = n.Name, Host = n.Host, Node = n.Name, Keeper = n.Agent })],
-            Synchronous = new() { Mode = mode, Standbys = standbys, Method = dice.Chance(0.3) ? SynchronousMethod.First : SynchronousMethod.Any },
+            Poolers =
+            [
+                .. dice.Shuffle(nodes).Take(2)
+                    .Select(n => new PoolerConfig { Name = n.Name, Host = n.Host, Node = n.Name, Keeper = n.Agent })
+            ],
+            Synchronous =
+                new() { Mode = mode, Standbys = standbys, Method = dice.Chance(0.3) ? SynchronousMethod.First : SynchronousMethod.Any },
             Leader = new() { Failsafe = dice.Chance(0.25) },
             Failover = new()
             {
@@ -41,7 +46,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     /// <summary>Names are written in capitals, which PostgreSQL ignores.</summary>
     public string ListOf(NodeConfig node) => ListOnPrimaryOnly && node != Config.Nodes[0]
         ? ""
-        : ManualList.Replace("{0}", string.Join(", ", Config.Nodes.Where(n => n != node).Select(n => n.Name.ToUpperInvariant())), StringComparison.Ordinal);
+        : ManualList.Replace(
+            "{0}", string.Join(", ", Config.Nodes.Where(n => n != node).Select(n => n.Name.ToUpperInvariant())), StringComparison.Ordinal);
 
     public override string ToString() => string.Join(", ", ((string[])
     [

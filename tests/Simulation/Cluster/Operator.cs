@@ -12,16 +12,18 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     public Host Host => host;
 
     /// <summary>Null when the plan was refused or the client was killed.</summary>
-    public Task<OperationOutcome?> RunAsync(Func<ClusterScope, ClusterOperation> create) => RunAsync<OperationOutcome>(async (scope, client) =>
-    {
-        var operation = create(scope);
-        var plan = await operation.PlanAsync(default);
-        host.World.Trace?.Write(client.Name, $"{plan.Kind}{(plan.Forced ? ", forced" : "")}: from {plan.From} to {plan.To}");
-        var report = await operation.RunAsync(null, default);
-        host.World.Trace?.Write(
-            client.Name, $"{report.Outcome}{string.Concat(report.Steps.Where(s => !s.Succeeded).Select(s => $"; {s.Name}: {s.Detail}"))}");
-        return report.Outcome;
-    });
+    public Task<OperationOutcome?> RunAsync(Func<ClusterScope, ClusterOperation> create) =>
+        RunAsync<OperationOutcome>(async (scope, client) =>
+        {
+            var operation = create(scope);
+            var plan = await operation.PlanAsync(default);
+            host.World.Trace?.Write(client.Name, $"{plan.Kind}{(plan.Forced ? ", forced" : "")}: from {plan.From} to {plan.To}");
+            var report = await operation.RunAsync(null, default);
+            host.World.Trace?.Write(
+                client.Name,
+                $"{report.Outcome}{string.Concat(report.Steps.Where(s => !s.Succeeded).Select(s => $"; {s.Name}: {s.Detail}"))}");
+            return report.Outcome;
+        });
 
     /// <inheritdoc cref="RunAsync(Func{ClusterScope, ClusterOperation})"/>
     public Task<T?> RunAsync<T>(Func<ClusterScope, SimulatedProcess, Task<T>> work)
@@ -38,7 +40,8 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
             try
             {
                 var store = new SimulatedStore(client, cluster.Etcd, config.Etcd.Timeout);
-                var result = await work(new(store, new SimulatedPeers(client, cluster), config, client.Clock, NativeManager.Instance), client);
+                var result = await work(
+                    new(store, new SimulatedPeers(client, cluster), config, client.Clock, NativeManager.Instance), client);
                 host.World.Outside.Post(() => ended.TrySetResult(result));
             }
             catch (PgClusterException e)

@@ -84,7 +84,8 @@ internal sealed class SimulatedCluster
 
     /// <summary>The same, or a standby that does not stream from the primary.</summary>
     public string? FindDamage(TimeSpan since) => FindOutage(since)
-        ?? (Primary is var primary && Nodes.FirstOrDefault(n => n != primary && n.Server.Postmaster?.Receiver.Upstream != primary!.Server) is { } lost
+        ?? (Primary is var primary
+            && Nodes.FirstOrDefault(n => n != primary && n.Server.Postmaster?.Receiver.Upstream != primary!.Server) is { } lost
             ? $"{lost.Name} does not stream from {primary!.Name}"
             : null);
 
@@ -108,7 +109,8 @@ internal sealed class SimulatedCluster
         if (key is StoreKeys.Leader or StoreKeys.Operation or StoreKeys.Synchronous or StoreKeys.Suspended || key == Config.Etcd.PrimaryKey)
         {
             World.Trace?.Write("etcd", change.After is { } entry ? $"{key} = {entry.Value}" : $"{key} deleted");
-            World.Reached(_nodes.GetValueOrDefault(LeaderRecord.FromJson(Etcd.Get(StoreKeys.Leader)?.Value)?.Node ?? "")?.Host ?? Etcd.Host);
+            World.Reached(
+                _nodes.GetValueOrDefault(LeaderRecord.FromJson(Etcd.Get(StoreKeys.Leader)?.Value)?.Node ?? "")?.Host ?? Etcd.Host);
         }
     }
 }

@@ -30,14 +30,15 @@ internal sealed class ServerContract(IServerLab lab, TimeProvider time, Cancella
 {
     private static readonly string[] Names = ["pg01", "pg02", "pg03"];
 
-    public static IReadOnlyDictionary<string, Func<ServerContract, Task>> Scripts { get; } = new Dictionary<string, Func<ServerContract, Task>>
-    {
-        ["synchronous-commit"] = c => c.SynchronousCommitAsync(),
-        ["stop-and-crash"] = c => c.StopAndCrashAsync(),
-        ["promotion-and-rejoin"] = c => c.PromotionAndRejoinAsync(),
-        ["slots-and-cascade"] = c => c.SlotsAndCascadeAsync(),
-        ["ignored-reload-and-hang"] = c => c.IgnoredReloadAndHangAsync(),
-    };
+    public static IReadOnlyDictionary<string, Func<ServerContract, Task>> Scripts { get; } =
+        new Dictionary<string, Func<ServerContract, Task>>
+        {
+            ["synchronous-commit"] = c => c.SynchronousCommitAsync(),
+            ["stop-and-crash"] = c => c.StopAndCrashAsync(),
+            ["promotion-and-rejoin"] = c => c.PromotionAndRejoinAsync(),
+            ["slots-and-cascade"] = c => c.SlotsAndCascadeAsync(),
+            ["ignored-reload-and-hang"] = c => c.IgnoredReloadAndHangAsync(),
+        };
 
     private async Task SynchronousCommitAsync()
     {
@@ -92,7 +93,9 @@ internal sealed class ServerContract(IServerLab lab, TimeProvider time, Cancella
         await primary.Process.KillAsync(Token);
         await exit;
         Expect(true, (await primary.ProbeAsync(Token)).Lsn < flushed);
-        Expect((true, false), (lab.DirectoryOf("pg01").WalReaches(1, flushed), lab.DirectoryOf("pg01").WalReaches(1, new(flushed.Value + 65536))));
+        Expect(
+            (true, false),
+            (lab.DirectoryOf("pg01").WalReaches(1, flushed), lab.DirectoryOf("pg01").WalReaches(1, new(flushed.Value + 65536))));
         await lab.DirectoryOf("pg01").TryMarkDeposedAsync();
         await StateAsync("pg01", "Primary Crashed on 1, deposed");
         await primary.Process.StartAsync(Token);
@@ -185,5 +188,6 @@ internal sealed class ServerContract(IServerLab lab, TimeProvider time, Cancella
     });
 
     private Task StandbysAsync(string name, string expected) => EventuallyAsync(expected, async () =>
-        string.Join(", ", (await lab[name].ProbeAsync(Token)).Standbys.Where(s => s.State == "streaming").Select(s => $"{s.Name} {s.SyncState}")));
+        string.Join(
+            ", ", (await lab[name].ProbeAsync(Token)).Standbys.Where(s => s.State == "streaming").Select(s => $"{s.Name} {s.SyncState}")));
 }

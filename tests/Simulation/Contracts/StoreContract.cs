@@ -19,8 +19,11 @@ internal sealed class StoreContract(IClusterStore store, TimeProvider time, Canc
         var first = await store.PutAsync("/a", "1", null, Token);
         Expect(first, await store.CompareAndUpdateAsync("/a", "1", Token));
         Expect(false, (await store.CommitAsync([new Absent("/a")], [new Put("/b", "1")], Token)).Succeeded);
-        Expect(false, (await store.CommitAsync([new ModRevisionIs("/a", first), new ValueIs("/b", "")], [new Put("/b", "1")], Token)).Succeeded);
-        var both = await store.CommitAsync([new CreateRevisionIs("/a", first), new ValueIs("/a", "1")], [new Put("/a", "2"), new Put("/b", "1")], Token);
+        Expect(
+            false,
+            (await store.CommitAsync([new ModRevisionIs("/a", first), new ValueIs("/b", "")], [new Put("/b", "1")], Token)).Succeeded);
+        var both = await store.CommitAsync(
+            [new CreateRevisionIs("/a", first), new ValueIs("/a", "1")], [new Put("/a", "2"), new Put("/b", "1")], Token);
         Expect(new(true, first + 1), both);
         Expect(new("/a", "2", first, first + 1, 2), await store.GetAsync("/a", Token));
         Expect((true, false), (await store.DeleteAsync("/a", Token), await store.DeleteAsync("/a", Token)));
@@ -50,7 +53,8 @@ internal sealed class StoreContract(IClusterStore store, TimeProvider time, Canc
     private async Task LocksAsync()
     {
         var held = await AcquireAsync("first", Seconds(10));
-        Expect(new(held.Key, held.CreateRevision, new("first", "test")), (await store.GetSnapshotAsync([], "/none/", "/lock/", Token)).Lock);
+        Expect(
+            new(held.Key, held.CreateRevision, new("first", "test")), (await store.GetSnapshotAsync([], "/none/", "/lock/", Token)).Lock);
         await ExpectErrorAsync(Reason.LockHeld, AcquireAsync("impatient", Ms(200)));
         var next = AcquireAsync("second", Seconds(60));
         await ExpectWaitingAsync(next);
@@ -58,6 +62,7 @@ internal sealed class StoreContract(IClusterStore store, TimeProvider time, Canc
         await (await next).DisposeAsync();
         Expect(null, await store.GetLockAsync("/lock/", Token));
 
-        Task<IStoreLock> AcquireAsync(string name, TimeSpan timeout) => store.AcquireLockAsync("/lock/", new(name, "test"), Seconds(10), timeout, Token);
+        Task<IStoreLock> AcquireAsync(string name, TimeSpan timeout) =>
+            store.AcquireLockAsync("/lock/", new(name, "test"), Seconds(10), timeout, Token);
     }
 }

@@ -65,7 +65,9 @@ internal sealed class EtcdConnection(SimulatedProcess process, EtcdServer server
         {
             if (generation == Generation)
             {
-                (Generation, _highestRevision) = revision < highest ? (generation + 1, revision) : (generation, Math.Max(_highestRevision, revision));
+                (Generation, _highestRevision) = revision < highest
+                    ? (generation + 1, revision)
+                    : (generation, Math.Max(_highestRevision, revision));
             }
         };
     }

@@ -101,7 +101,8 @@ internal sealed class EtcdServer
     }
 
     public bool Revoke(long id) =>
-        _leases.Remove(id) && Commit([], [.. _keys.Where(k => k.Value.Lease == id).Select(k => new StoreOperation.Delete(k.Key))]).Succeeded;
+        _leases.Remove(id)
+        && Commit([], [.. _keys.Where(k => k.Value.Lease == id).Select(k => new StoreOperation.Delete(k.Key))]).Succeeded;
 
     /// <summary>A newly elected etcd leader gives every lease its full time again.</summary>
     public void ExtendLeases()

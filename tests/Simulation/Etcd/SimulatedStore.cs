@@ -10,25 +10,30 @@ internal sealed class SimulatedStore(SimulatedProcess process, EtcdServer server
 
     public int Generation => _connection.Generation;
 
-    public Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken) => ReadAsync(() => server.Get(key), cancellationToken);
+    public Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken) =>
+        ReadAsync(() => server.Get(key), cancellationToken);
 
     public Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken) =>
         ReadAsync(() => new StoreRange(server.List(prefix), server.Revision), cancellationToken);
 
     public Task<StoreSnapshot> GetSnapshotAsync(
         IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken) =>
-        ReadAsync(() => new StoreSnapshot([.. keys.Select(server.Get).OfType<StoreEntry>(), .. server.List(prefix)], Owner(lockPrefix)), cancellationToken);
+        ReadAsync(
+            () => new StoreSnapshot([.. keys.Select(server.Get).OfType<StoreEntry>(), .. server.List(prefix)], Owner(lockPrefix)),
+            cancellationToken);
 
     public Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken) =>
         ReadAsync<IReadOnlyList<string>>(() => [.. server.List(prefix).SkipLast(keep).Select(e => e.Key)], cancellationToken);
 
-    public Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) => ReadAsync(() => Owner(prefix), cancellationToken);
+    public Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) =>
+        ReadAsync(() => Owner(prefix), cancellationToken);
 
     public Task<long> PutAsync(string key, string value, IStoreLease? lease, CancellationToken cancellationToken) =>
         WriteAsync([key], () => server.Commit([], [new StoreOperation.Put(key, value, lease)]).Revision, cancellationToken);
 
     public Task<bool> DeleteAsync(string key, CancellationToken cancellationToken) =>
-        WriteAsync([key], () => server.Get(key) is not null && server.Commit([], [new StoreOperation.Delete(key)]).Succeeded, cancellationToken);
+        WriteAsync(
+            [key], () => server.Get(key) is not null && server.Commit([], [new StoreOperation.Delete(key)]).Succeeded, cancellationToken);
 
     public Task<long> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken) => WriteAsync(
         [key],
@@ -39,7 +44,9 @@ internal sealed class SimulatedStore(SimulatedProcess process, EtcdServer server
 
     public Task<StoreCommit> CommitAsync(
         IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken) =>
-        WriteAsync([.. conditions.Select(c => c.Key), .. operations.Select(o => o.Key)], () => server.Commit(conditions, operations), cancellationToken);
+        WriteAsync(
+            [.. conditions.Select(c => c.Key), .. operations.Select(o => o.Key)], () => server.Commit(conditions, operations),
+            cancellationToken);
 
     public async Task<IStoreLease> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
     {

@@ -31,7 +31,8 @@ internal sealed class SimulatedWatch : IStoreWatch
 
     private EtcdServer Server => _connection.Server;
 
-    public IAsyncEnumerable<StoreEvent> ReadAllAsync(CancellationToken cancellationToken) => _delivered.Reader.ReadAllAsync(cancellationToken);
+    public IAsyncEnumerable<StoreEvent> ReadAllAsync(CancellationToken cancellationToken) =>
+        _delivered.Reader.ReadAllAsync(cancellationToken);
 
     public ValueTask DisposeAsync()
     {

@@ -2,7 +2,9 @@ using PgCluster.Tests.Simulation.Cluster;
 
 namespace PgCluster.Tests.Simulation.Faults;
 
-/// <summary>Something that happens to a cluster. <paramref name="RunAsync"/> causes it, and ends it after <see cref="Scene.HoldAsync"/>.</summary>
+/// <summary>
+/// Something that happens to a cluster. <paramref name="RunAsync"/> causes it, and ends it after <see cref="Scene.HoldAsync"/>.
+/// </summary>
 internal sealed record Fault(string Name, Func<Scene, Task> RunAsync)
 {
     /// <summary>

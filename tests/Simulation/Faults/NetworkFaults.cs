@@ -4,13 +4,17 @@ internal static class NetworkFaults
 {
     public static IEnumerable<Fault> All =>
     [
-        new("isolated", scene => CutOffAsync(scene, [.. NodesAndAdmin(scene), scene.Cluster.Etcd.Host])) { Outage = HostFaults.LeaseAndElection },
+        new("isolated", scene => CutOffAsync(scene, [.. NodesAndAdmin(scene), scene.Cluster.Etcd.Host]))
+        {
+            Outage = HostFaults.LeaseAndElection
+        },
         new("cut-from-etcd", scene => CutOffAsync(scene, [scene.Cluster.Etcd.Host])) { Outage = HostFaults.LeaseAndElection },
         new("cut-from-nodes", scene => CutOffAsync(scene, NodesAndAdmin(scene))) { Outage = Seconds(20) },
         new("cut-from-one", scene => CutOffAsync(scene, [scene.Dice.Pick([.. NodesAndAdmin(scene)])])),
         new("partition", PartitionAsync),
         new("slow-network", scene => scene.DuringAsync(
-            () => scene.Victim.Host.ExtraLatency = scene.Dice.Spread(Ms(10), Seconds(3)), () => scene.Victim.Host.ExtraLatency = TimeSpan.Zero)),
+            () => scene.Victim.Host.ExtraLatency = scene.Dice.Spread(Ms(10), Seconds(3)),
+            () => scene.Victim.Host.ExtraLatency = TimeSpan.Zero)),
         new("lost-answers", LoseAnswersAsync),
     ];
 
@@ -30,7 +34,8 @@ internal static class NetworkFaults
     {
         scene.World.Trace?.Write("network", $"cut: {string.Join(", ", links.Select(l => $"{l.One.Name}-{l.Other.Name}"))}");
         return scene.DuringAsync(
-            () => links.ForEach(l => scene.World.Network.Cut(l.One, l.Other)), () => links.ForEach(l => scene.World.Network.Heal(l.One, l.Other)));
+            () => links.ForEach(l => scene.World.Network.Cut(l.One, l.Other)),
+            () => links.ForEach(l => scene.World.Network.Heal(l.One, l.Other)));
     }
 
     private static Task LoseAnswersAsync(Scene scene)

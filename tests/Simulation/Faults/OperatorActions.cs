@@ -97,7 +97,8 @@ internal static class OperatorActions
 
         restore.Promote(leastTimeline: 0);
         var since = scene.World.Now;
-        if (!await scene.World.UntilAsync(() => scene.Cluster.FindDamage(since) is null && scene.Cluster.Primary!.Server == server, Seconds(90)))
+        if (!await scene.World.UntilAsync(
+            () => scene.Cluster.FindDamage(since) is null && scene.Cluster.Primary!.Server == server, Seconds(90)))
         {
             scene.World.Fail($"after a restore, {scene.Cluster.FindDamage(since)}");
         }
@@ -114,6 +115,7 @@ internal static class OperatorActions
         await scene.World.UntilAsync(() => server.Postmaster is null, Seconds(60));
         await scene.WaitAsync(Ms(10), Seconds(1));
         await work(server);
-        await admin.RunAsync(async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
+        await admin.RunAsync(
+            async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
     }
 }

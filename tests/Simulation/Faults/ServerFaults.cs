@@ -10,19 +10,28 @@ internal static class ServerFaults
     [
         new("postmaster-killed", scene => CrashAsync(scene, TimeSpan.Zero, Kill)) { Outage = Seconds(7) },
         new("backend-killed", scene => CrashAsync(scene, TimeSpan.Zero, KillBackend)) { Outage = Seconds(7) },
-        new("slow-recovery", scene => CrashAsync(scene, scene.Dice.Between(Seconds(35), Seconds(70)), scene.Dice.Pick<Action<Server>>(Kill, KillBackend)))
+        new(
+            "slow-recovery",
+            scene => CrashAsync(scene, scene.Dice.Between(Seconds(35), Seconds(70)), scene.Dice.Pick<Action<Server>>(Kill, KillBackend)))
         {
             Outage = Seconds(40),
         },
-        new("server-hangs", scene => scene.Victim.Server.Postmaster?.Process is { } p ? scene.DuringAsync(p.Freeze, p.Thaw) : Task.CompletedTask)
+        new(
+            "server-hangs",
+            scene => scene.Victim.Server.Postmaster?.Process is { } p ? scene.DuringAsync(p.Freeze, p.Thaw) : Task.CompletedTask)
         {
             Outage = Seconds(25),
         },
         new("server-slow", scene => scene.DuringAsync(
-            () => scene.Victim.Server.Slowness = scene.Dice.Spread(Ms(50), Seconds(5)), () => scene.Victim.Server.Slowness = TimeSpan.Zero)),
-        new("disk-hangs", scene => scene.DuringAsync(scene.Victim.Server.Disk.Hang, scene.Victim.Server.Disk.Continue)) { Outage = Seconds(30) },
+            () => scene.Victim.Server.Slowness = scene.Dice.Spread(Ms(50), Seconds(5)),
+            () => scene.Victim.Server.Slowness = TimeSpan.Zero)),
+        new("disk-hangs", scene => scene.DuringAsync(scene.Victim.Server.Disk.Hang, scene.Victim.Server.Disk.Continue))
+        {
+            Outage = Seconds(30)
+        },
         new("disk-slow", scene => scene.DuringAsync(
-            () => scene.Victim.Server.Disk.Latency = scene.Dice.Spread(Ms(20), Seconds(3)), () => scene.Victim.Server.Disk.Latency = Ms(2))),
+            () => scene.Victim.Server.Disk.Latency = scene.Dice.Spread(Ms(20), Seconds(3)),
+            () => scene.Victim.Server.Disk.Latency = Ms(2))),
         new("reload-ignored", IgnoreReloadsAsync),
         new("replay-paused", scene => scene.Victim.Server.Postmaster is { Phase: Phase.Standby } standby
             ? scene.DuringAsync(() => standby.Receiver.Pause(true), () => standby.Receiver.Pause(false))

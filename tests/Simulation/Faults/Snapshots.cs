@@ -12,7 +12,8 @@ internal sealed class Snapshots(SimulatedCluster cluster)
     {
         while (true)
         {
-            _taken.Add((cluster.Etcd.TakeSnapshot(), cluster.Nodes.ToDictionary(n => n, n => n.Server.Disk.Files is { } f ? f with { } : null)));
+            _taken.Add(
+                (cluster.Etcd.TakeSnapshot(), cluster.Nodes.ToDictionary(n => n, n => n.Server.Disk.Files is { } f ? f with { } : null)));
             await cluster.World.Outside.After(cluster.World.Dice.Between(Seconds(1), Seconds(5)));
         }
     }

@@ -37,7 +37,9 @@ internal static class StorageFaults
         restore();
     }
 
-    /// <summary>The primary's host reboots within its lease with an old disk, and a service starts PostgreSQL before the agent runs.</summary>
+    /// <summary>
+    /// The primary's host reboots within its lease with an old disk, and a service starts PostgreSQL before the agent runs.
+    /// </summary>
     private static async Task StartOldDiskAsync(Scene scene)
     {
         var primary = scene.Cluster.Primary!;

@@ -53,7 +53,8 @@ internal sealed class PoolerSite(Server local, ClusterConfig config, PoolerConfi
     {
         var (store, time, options) = (new SimulatedStore(proxy, etcd, config.Etcd.Timeout), proxy.Clock, config.Proxy);
         var report = new LeasedKey(
-            store, StoreKeys.Proxies + settings.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time, new ProcessLogger<LeasedKey>(proxy));
+            store, StoreKeys.Proxies + settings.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time,
+            new ProcessLogger<LeasedKey>(proxy));
         var follower = new PoolerFollower(
             settings.Name, ConsoleFor(proxy), this, new() { PoolerTimeout = options.PoolerTimeout, RetryInterval = options.RetryInterval },
             time, new ProcessLogger<PoolerFollower>(proxy))
@@ -61,10 +62,13 @@ internal sealed class PoolerSite(Server local, ClusterConfig config, PoolerConfi
             Changed = report.Wake,
         };
         var keys = new PrimaryKeyStream(
-            store, [config.Etcd.PrimaryKey, StoreKeys.Redirect], options.PollInterval, options.GetTimeout, time, new ProcessLogger<PrimaryKeyStream>(proxy));
+            store, [config.Etcd.PrimaryKey, StoreKeys.Redirect], options.PollInterval, options.GetTimeout, time,
+            new ProcessLogger<PrimaryKeyStream>(proxy));
         proxy.Serve(() => follower.RunAsync(keys.ReadAllAsync(default).AsWantedTargets(config.Etcd.PrimaryKey, default), default));
         proxy.Serve(() => report.RunAsync(
-            () => new ProxyReport(settings.Name, follower.State.Revision, follower.State.Target?.Address.ToString(), follower.State.LastError, "").ToJson(),
+            () => new ProxyReport(
+                settings.Name, follower.State.Revision, follower.State.Target?.Address.ToString(), follower.State.LastError, "")
+                .ToJson(),
             default, default));
     }
 

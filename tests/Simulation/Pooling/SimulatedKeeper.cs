@@ -24,7 +24,8 @@ internal sealed class SimulatedKeeper : IPoolerAgent
 
     public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
 
-    public Task<PauseLease> PauseAsync(string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) =>
+    public Task<PauseLease> PauseAsync(
+        string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) =>
         Leases.PauseAsync(leaseId, holder, timeout, expiry, cancellationToken);
 
     public Task PreparePauseAsync(CancellationToken cancellationToken) => _console.PreparePauseAsync(cancellationToken);
@@ -50,5 +51,6 @@ internal sealed class SimulatedKeeper : IPoolerAgent
         return (await _console.ConnectAsync(cancellationToken)).DropAllBut(target.Address.Host);
     }
 
-    public Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
 }

@@ -36,7 +36,8 @@ internal sealed class ProcessPort(ServerAccess access) : IServerProcess
 
         var postmaster = Server.Postmaster
             ?? (Server.Disk.Files is { IsHalfRewound: false } ? Server.Spawn(withFallback) : throw access.Unavailable("cannot be started"));
-        await access.UntilAsync(() => !postmaster.Process.IsAlive || (postmaster.AcceptsConnections && postmaster.Process.IsRunning), cancellationToken);
+        await access.UntilAsync(
+            () => !postmaster.Process.IsAlive || (postmaster.AcceptsConnections && postmaster.Process.IsRunning), cancellationToken);
         if (!postmaster.Process.IsAlive)
         {
             throw access.Unavailable("ended while it was starting");
@@ -48,7 +49,9 @@ internal sealed class ProcessPort(ServerAccess access) : IServerProcess
         await access.BeginAsync($"stop ({mode})", CancellationToken.None);
         if (Server.Postmaster is { } postmaster)
         {
-            Action signal = mode == ShutdownMode.Immediate ? () => postmaster.Process.Post(Ms(5), postmaster.Process.Kill) : postmaster.Shutdown;
+            Action signal = mode == ShutdownMode.Immediate
+                ? () => postmaster.Process.Post(Ms(5), postmaster.Process.Kill)
+                : postmaster.Shutdown;
             signal();
             await access.UntilAsync(
                 () => !postmaster.Process.IsAlive || (mode == ShutdownMode.UntilCheckpoint && Server.Files.IsShutDown), cancellationToken);

@@ -33,7 +33,9 @@ internal sealed class ReplicationPort(ServerAccess access, ProcessPort process) 
             Server.Files.Signal = Signal.Standby;
         }
 
-        await (Server.Postmaster is { AcceptsConnections: true, Process.IsRunning: true } ? Task.CompletedTask : process.StartAsync(cancellationToken));
+        await (Server.Postmaster is { AcceptsConnections: true, Process.IsRunning: true }
+            ? Task.CompletedTask
+            : process.StartAsync(cancellationToken));
         if (wasRunning && !await access.HasReloadedAsync(cancellationToken))
         {
             await (Server.Postmaster?.Receiver.Upstream is null ? RestartAsync(cancellationToken) : throw Ignored());
@@ -75,7 +77,9 @@ internal sealed class ReplicationPort(ServerAccess access, ProcessPort process) 
         throw new NotSupportedException($"The simulated server has no setting {string.Join(", ", settings.Keys)}.");
 
     private async Task<Postmaster> ConnectToStandbyAsync(CancellationToken cancellationToken) =>
-        await access.ConnectAsync(cancellationToken) is { Phase: Phase.Standby } standby ? standby : throw access.Unavailable("is no standby");
+        await access.ConnectAsync(cancellationToken) is { Phase: Phase.Standby } standby
+            ? standby
+            : throw access.Unavailable("is no standby");
 
     /// <summary>A standby that ignores reloads is restarted with a fallback configuration.</summary>
     private async Task RestartAsync(CancellationToken cancellationToken)

@@ -43,7 +43,9 @@ internal sealed class ServerAccess(SimulatedProcess caller, Server server, TimeS
     }
 
     public async Task<Postmaster> ConnectAsync(CancellationToken cancellationToken) =>
-        server.Postmaster is { } postmaster && await AnswersAsync(postmaster, cancellationToken) ? postmaster : throw Unavailable("does not answer");
+        server.Postmaster is { } postmaster && await AnswersAsync(postmaster, cancellationToken)
+            ? postmaster
+            : throw Unavailable("does not answer");
 
     public async Task UntilAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
@@ -83,7 +85,9 @@ internal sealed class ServerAccess(SimulatedProcess caller, Server server, TimeS
         var postmaster = await ConnectAsync(cancellationToken);
         var deadline = server.World.Now + Seconds(10);
         postmaster.Reload();
-        await UntilAsync(() => IsInForce() || server.HasConfigurationError || !postmaster.AcceptsConnections || server.World.Now > deadline, cancellationToken);
+        await UntilAsync(
+            () => IsInForce() || server.HasConfigurationError || !postmaster.AcceptsConnections || server.World.Now > deadline,
+            cancellationToken);
         return IsInForce() || (server.HasConfigurationError ? false : throw Unavailable("did not confirm the reload"));
 
         bool IsInForce() => postmaster.AcceptsConnections && postmaster.Configuration == server.Files.Configuration;

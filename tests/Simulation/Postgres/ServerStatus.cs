@@ -31,7 +31,10 @@ internal static class ServerStatus
             UpstreamSlot = postmaster.Configuration.Slot,
             SynchronousStandbyNames = postmaster.Configuration.SynchronousStandbyNames,
             Standbys = postmaster.Senders.Describe(),
-            Slots = [.. files.Slots.Select(s => new ReplicationSlot(s, false, postmaster.Senders.Uses(s), false) { RestartLsn = files.Wal.End })],
+            Slots =
+            [
+                .. files.Slots.Select(s => new ReplicationSlot(s, false, postmaster.Senders.Uses(s), false) { RestartLsn = files.Wal.End })
+            ],
             DurabilityGaps = postmaster.Server.CommitsWait ? [] : [DurabilityGap.ServerCommit("local")],
             Evidence = "answers",
         };

@@ -59,7 +59,8 @@ internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplic
 
     public Task WatchInheritedWalAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
 
     public Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken) => throw new NotSupportedException();
 

@@ -35,7 +35,8 @@ internal sealed class WalReceiver(Postmaster postmaster)
     /// <summary>After a reload. Any signal also ends the wait for the next attempt.</summary>
     public void Reconsider()
     {
-        if (_link is { Configuration: var old } && (old.Upstream, old.Slot) != (postmaster.Configuration.Upstream, postmaster.Configuration.Slot))
+        if (_link is { Configuration: var old }
+            && (old.Upstream, old.Slot) != (postmaster.Configuration.Upstream, postmaster.Configuration.Slot))
         {
             Disconnect();
         }

@@ -16,7 +16,9 @@ internal sealed class WalSenders(Postmaster postmaster)
     private WalRecord Wal => postmaster.Server.Files.Wal;
 
     private SynchronousList Synchronous =>
-        (_parsed = postmaster.Configuration.SynchronousStandbyNames is var text && text == _parsed.Text ? _parsed : (text, SynchronousList.Parse(text))).List;
+        (_parsed = postmaster.Configuration.SynchronousStandbyNames is var text && text == _parsed.Text
+            ? _parsed
+            : (text, SynchronousList.Parse(text))).List;
 
     public bool Uses(string slot) => _links.Exists(link => link.Configuration.Slot == slot);
 
@@ -45,7 +47,8 @@ internal sealed class WalSenders(Postmaster postmaster)
 
     public void Confirm(ReplicationLink link, Lsn flushed, Lsn replayed)
     {
-        (link.Flushed, link.Replayed) = (flushed > link.Flushed ? flushed : link.Flushed, replayed > link.Replayed ? replayed : link.Replayed);
+        (link.Flushed, link.Replayed) =
+            (flushed > link.Flushed ? flushed : link.Flushed, replayed > link.Replayed ? replayed : link.Replayed);
         ReleaseCommits();
     }
 

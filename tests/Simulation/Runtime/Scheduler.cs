@@ -41,7 +41,9 @@ internal sealed class Scheduler : IThreadPoolWorkItem
     public void Add(TimeSpan delay, SimulatedProcess process, Action action) =>
         _events.Enqueue((process, action), new(Now + delay.Ticks, _order++));
 
-    /// <summary>Reading a clock takes a microsecond, so that a loop which waits for less than a timer's resolution comes to an end.</summary>
+    /// <summary>
+    /// Reading a clock takes a microsecond, so that a loop which waits for less than a timer's resolution comes to an end.
+    /// </summary>
     public long ReadClock() => Now += TimeSpan.TicksPerMicrosecond;
 
     void IThreadPoolWorkItem.Execute()

@@ -18,7 +18,8 @@ internal sealed partial class Trace(Scheduler scheduler)
         if (_lastOf.GetValueOrDefault(source) != text)
         {
             _lastOf[source] = text;
-            Lines.Add(string.Create(CultureInfo.InvariantCulture, $"{new TimeSpan(scheduler.Now).TotalSeconds,9:0.0000}  {source,-15} {text}"));
+            Lines.Add(
+                string.Create(CultureInfo.InvariantCulture, $"{new TimeSpan(scheduler.Now).TotalSeconds,9:0.0000}  {source,-15} {text}"));
         }
     }
 

@@ -12,7 +12,16 @@ public sealed class CertificateRolesTests
     {
         Name = "shop",
         Tls = new TlsConfig { CaFile = "/ca", Operators = ["ann", "backup.example.org"] },
-        Nodes = [new NodeConfig { Name = "pg01", Host = "10.0.0.11", Agent = new HostPort("db1.example.org", 8432), Http = new HostPort("10.0.0.11", 8009) }],
+        Nodes =
+        [
+            new NodeConfig
+            {
+                Name = "pg01",
+                Host = "10.0.0.11",
+                Agent = new HostPort("db1.example.org", 8432),
+                Http = new HostPort("10.0.0.11", 8009)
+            }
+        ],
         Poolers =
         [
             new PoolerConfig { Name = "app", Host = "127.0.0.1", Keeper = new HostPort("app1.example.org", 8433) },
@@ -48,15 +57,18 @@ public sealed class CertificateRolesTests
             Operator DaemonKeeper/OrderDaemon Diagnostics/TestNotification NodeAgent/AdjustRoles NodeAgent/Adopt NodeAgent/BeginServer NodeAgent/CancelJob NodeAgent/Checkpoint NodeAgent/DiscardServer NodeAgent/Follow NodeAgent/MakeServer NodeAgent/Promote NodeAgent/Rejoin NodeAgent/RestartPrimary NodeAgent/RestartServer NodeAgent/StopPrimary NodeAgent/TerminateSessions PacemakerAgent/ClearMove PacemakerAgent/Move PacemakerAgent/SetStandby PacemakerAgent/Settle PacemakerAgent/WaitForPromotion PoolerKeeper/DropStrays PoolerKeeper/Pause PoolerKeeper/RestartPooler PoolerKeeper/Resume
             Member NodeAgent/Vote NodeAgent/Vouch
             """;
-        var methods = AgentReflection.Descriptor.Services.SelectMany(s => s.Methods).ToLookup(Described, m => $"{m.Service.Name}/{m.Name}", StringComparer.Ordinal);
+        var methods = AgentReflection.Descriptor.Services.SelectMany(s => s.Methods)
+            .ToLookup(Described, m => $"{m.Service.Name}/{m.Name}", StringComparer.Ordinal);
         Assert.Equal(
             expected.ReplaceLineEndings("\n"),
-            string.Join('\n', new[] { "Reader", "Operator, a look", "Operator", "Member" }.Select(role => $"{role} {string.Join(' ', methods[role].Order(StringComparer.Ordinal))}")));
+            string.Join('\n', new[] { "Reader", "Operator, a look", "Operator", "Member" }
+                .Select(role => $"{role} {string.Join(' ', methods[role].Order(StringComparer.Ordinal))}")));
 
         static string Described(MethodDescriptor method)
         {
             var name = $"{method.Service.FullName}/{method.Name}";
-            return CertificateRoles.Needed(name) + (CertificateRoles.Needed(name) == CallerRole.Operator && !CertificateRoles.Changes(name) ? ", a look" : "");
+            return CertificateRoles.Needed(name)
+                + (CertificateRoles.Needed(name) == CallerRole.Operator && !CertificateRoles.Changes(name) ? ", a look" : "");
         }
     }
 
@@ -67,7 +79,8 @@ public sealed class CertificateRolesTests
     [InlineData("haproxy.example.org", false)]
     public void Data_loss_is_allowed_by_name_once_there_are_operators(string name, bool expected)
     {
-        Assert.Equal(expected, CertificateRoles.MayLoseData(_config with { Tls = _config.Tls with { DataLossOperators = ["ann"] } }, [name]));
+        Assert.Equal(
+            expected, CertificateRoles.MayLoseData(_config with { Tls = _config.Tls with { DataLossOperators = ["ann"] } }, [name]));
         Assert.True(CertificateRoles.MayLoseData(_config with { Tls = new TlsConfig { CaFile = "/ca" } }, [name]));
     }
 

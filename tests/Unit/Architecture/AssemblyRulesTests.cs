@@ -30,7 +30,8 @@ public sealed class AssemblyRulesTests
             "PgCluster.Switchover" => ["PgCluster.Engine.Switchover"],
             _ => [],
         };
-        Assert.DoesNotContain(uses.Namespaces, n => n.Length > 0 && n != project && !n.StartsWith(project + ".", StringComparison.Ordinal) && !product.Contains(n) && !IsGenerated(n));
+        Assert.DoesNotContain(uses.Namespaces, n => n.Length > 0 && n != project && !n.StartsWith(project + ".", StringComparison.Ordinal)
+            && !product.Contains(n) && !IsGenerated(n));
     }
 
     [Fact]
@@ -39,16 +40,26 @@ public sealed class AssemblyRulesTests
         var engine = Room.All.Single(r => r.Project == "PgCluster.Engine");
         var uses = new AssemblyUses
         {
-            Assemblies = ["System.Runtime", "PgCluster.Model", "PgCluster.Adapters", "Npgsql", "System.Management.Automation", "Microsoft.Extensions.Hosting"],
+            Assemblies =
+            [
+                "System.Runtime", "PgCluster.Model", "PgCluster.Adapters", "Npgsql", "System.Management.Automation",
+                "Microsoft.Extensions.Hosting"
+            ],
             Types = ["System.String", "System.IO.File", "System.Net.Http.HttpClient"],
-            Members = ["System.DateTime.get_Now", "System.String.Concat", "System.Threading.Thread.Sleep", "System.Environment.GetEnvironmentVariable"],
+            Members =
+            [
+                "System.DateTime.get_Now", "System.String.Concat", "System.Threading.Thread.Sleep",
+                "System.Environment.GetEnvironmentVariable"
+            ],
             Namespaces = [],
         };
 
         Assert.Equal(
             [
-                "PgCluster.Engine uses PgCluster.Adapters", "PgCluster.Engine uses Npgsql", "PgCluster.Engine uses PowerShellStandard.Library",
-                "PgCluster.Engine uses Microsoft.AspNetCore.App", "PgCluster.Engine touches System.IO.File", "PgCluster.Engine touches System.Net.Http.HttpClient",
+                "PgCluster.Engine uses PgCluster.Adapters", "PgCluster.Engine uses Npgsql",
+                "PgCluster.Engine uses PowerShellStandard.Library",
+                "PgCluster.Engine uses Microsoft.AspNetCore.App", "PgCluster.Engine touches System.IO.File",
+                "PgCluster.Engine touches System.Net.Http.HttpClient",
                 "PgCluster.Engine calls System.DateTime.get_Now", "PgCluster.Engine calls System.Threading.Thread.Sleep",
                 "PgCluster.Engine calls System.Environment.GetEnvironmentVariable",
             ],
@@ -66,7 +77,9 @@ public sealed class AssemblyRulesTests
         Assert.Contains("PgCluster.Tests.Unit.Architecture", own.Namespaces);
     }
 
-    /// <summary>Cmdlets are compiled against these: a package's type in them would have to be loaded into PowerShell's own context.</summary>
+    /// <summary>
+    /// Cmdlets are compiled against these: a package's type in them would have to be loaded into PowerShell's own context.
+    /// </summary>
     [Theory]
     [InlineData("PgCluster.Client")]
     [InlineData("PgCluster.Playground")]
@@ -85,16 +98,19 @@ public sealed class AssemblyRulesTests
     static bool IsGenerated(string name) => name.StartsWith("Microsoft.CodeAnalysis", StringComparison.Ordinal)
         || name.StartsWith("System.", StringComparison.Ordinal) || name.StartsWith("PgCluster.Protos.", StringComparison.Ordinal);
 
-    static bool IsBaseClassLibrary(Assembly assembly) => Path.GetDirectoryName(assembly.Location) == Path.GetDirectoryName(typeof(object).Assembly.Location);
+    static bool IsBaseClassLibrary(Assembly assembly) =>
+        Path.GetDirectoryName(assembly.Location) == Path.GetDirectoryName(typeof(object).Assembly.Location);
 
     static IEnumerable<Type> Surface(Type type)
     {
-        const BindingFlags Visible = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static | BindingFlags.DeclaredOnly;
+        const BindingFlags Visible = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static
+            | BindingFlags.DeclaredOnly;
         IEnumerable<Type?> all =
         [
             type.BaseType,
             .. type.GetInterfaces(),
-            .. type.GetMethods(Visible).Cast<MethodBase>().Concat(type.GetConstructors(Visible)).Where(m => m.IsPublic || m.IsFamily || m.IsFamilyOrAssembly)
+            .. type.GetMethods(Visible).Cast<MethodBase>().Concat(type.GetConstructors(Visible))
+                .Where(m => m.IsPublic || m.IsFamily || m.IsFamilyOrAssembly)
                 .SelectMany(m => m.GetParameters().Select(p => p.ParameterType).Append((m as MethodInfo)?.ReturnType)),
             .. type.GetFields(Visible).Where(f => f.IsPublic || f.IsFamily).Select(f => f.FieldType),
         ];

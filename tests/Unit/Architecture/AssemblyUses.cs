@@ -4,7 +4,8 @@ using System.Reflection.PortableExecutable;
 namespace PgCluster.Tests.Unit.Architecture;
 
 /// <summary>
-/// What a compiled assembly uses, from its metadata: nothing that is used can hide from it behind a global using, an alias or a suppressed warning.
+/// What a compiled assembly uses, from its metadata: nothing that is used can hide from it behind a global using, an alias or a suppressed
+/// warning.
 /// </summary>
 sealed class AssemblyUses
 {
@@ -38,7 +39,8 @@ sealed class AssemblyUses
             Namespaces =
             [
                 .. metadata.TypeDefinitions.Select(metadata.GetTypeDefinition).Where(t => !t.IsNested)
-                    .Where(t => !metadata.GetString(t.Name).StartsWith('<') && !metadata.GetString(t.Name).StartsWith("__", StringComparison.Ordinal))
+                    .Where(t => !metadata.GetString(t.Name).StartsWith('<')
+                        && !metadata.GetString(t.Name).StartsWith("__", StringComparison.Ordinal))
                     .Select(t => metadata.GetString(t.Namespace)).Distinct(),
             ],
         };

@@ -24,7 +24,8 @@ public sealed partial class EngineModuleTests
     [Fact]
     public void The_manual_lists_the_modules_in_this_order()
     {
-        var section = File.ReadAllText(SourceTree.PathOf("docs/architecture.md")).Split("\n## ").Single(s => s.StartsWith("Engine's modules", StringComparison.Ordinal));
+        var section = File.ReadAllText(SourceTree.PathOf("docs/architecture.md")).Split("\n## ")
+            .Single(s => s.StartsWith("Engine's modules", StringComparison.Ordinal));
 
         Assert.Equal(Order.Select(place => string.Join(", ", place)), section.Split("\n| ").Skip(2).Select(row => row.Split(" | ")[0]));
     }
@@ -52,11 +53,14 @@ public sealed partial class EngineModuleTests
             return ["is in no module"];
         }
 
-        var used = Using().Matches(code).Concat(Qualified().Matches(code).Where(m => Types.Contains($"PgCluster.Engine.{m.Groups["type"]}")))
+        var used = Using().Matches(code)
+            .Concat(Qualified().Matches(code).Where(m => Types.Contains($"PgCluster.Engine.{m.Groups["type"]}")))
             .Select(m => m.Groups["module"].Value);
         return
         [
-            .. Namespace().Match(code).Groups[1].Value == $"PgCluster.Engine.{module}" ? [] : new[] { "is not in the namespace of its module" },
+            .. Namespace().Match(code).Groups[1].Value == $"PgCluster.Engine.{module}"
+                ? []
+                : new[] { "is not in the namespace of its module" },
             .. code.Contains("global using", StringComparison.Ordinal) ? new[] { "has a global using" } : [],
             .. used.Distinct().Where(other => other != module && Place(other) >= Place(module)).Select(other => $"uses {other}"),
         ];

@@ -5,22 +5,29 @@ namespace PgCluster.Tests.Unit.Architecture;
 /// <summary>What is wrong with a project file. Pure, so that planted mistakes can prove that it sees them.</summary>
 static class ProjectRules
 {
-    static readonly string[] SetOnceForAll = ["TargetFramework", "TargetFrameworks", "LangVersion", "Nullable", "TreatWarningsAsErrors", "WarningsNotAsErrors", "NoWarn", "Version", "RunAnalyzers"];
+    static readonly string[] SetOnceForAll =
+    [
+        "TargetFramework", "TargetFrameworks", "LangVersion", "Nullable", "TreatWarningsAsErrors", "WarningsNotAsErrors", "NoWarn",
+        "Version", "RunAnalyzers"
+    ];
 
     /// <summary>Judges a room's project file.</summary>
     public static IEnumerable<string> Violations(Room room, XDocument project) =>
     [
         .. References(project).Except(room.Rooms).Select(r => $"{room.Project} must not reference {r}"),
-        .. References(project).Where(r => !Room.All.Any(known => known.Project == r)).Select(r => $"{room.Project} references {r}, which is no room"),
+        .. References(project).Where(r => !Room.All.Any(known => known.Project == r))
+            .Select(r => $"{room.Project} references {r}, which is no room"),
         .. Packages(project).SelectMany(p => PackageViolations(room, p)),
-        .. project.Descendants("FrameworkReference").Select(Included).Except(room.Frameworks).Select(f => $"{room.Project} must not use the framework {f}"),
+        .. project.Descendants("FrameworkReference").Select(Included).Except(room.Frameworks)
+            .Select(f => $"{room.Project} must not use the framework {f}"),
         .. Everywhere(room.Project, project),
     ];
 
     /// <summary>Judges what holds for every project file, those of tests and tools included.</summary>
     public static IEnumerable<string> Everywhere(string name, XDocument project) =>
     [
-        .. project.Descendants().Where(e => SetOnceForAll.Contains(e.Name.LocalName)).Select(e => $"{name} sets {e.Name.LocalName}, which Directory.Build.props sets for all"),
+        .. project.Descendants().Where(e => SetOnceForAll.Contains(e.Name.LocalName))
+            .Select(e => $"{name} sets {e.Name.LocalName}, which Directory.Build.props sets for all"),
         .. Packages(project).Where(p => p.Attribute("Version") is not null || p.Attribute("VersionOverride") is not null)
             .Select(p => $"{name} pins {Included(p)} itself; versions stand in Directory.Packages.props"),
     ];

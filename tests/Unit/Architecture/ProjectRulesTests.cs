@@ -50,18 +50,36 @@ public sealed class ProjectRulesTests
             p => Assert.Matches(@"^\d+\.\d+\.\d+(-[\w.-]+)?$", (string?)p.Attribute("Version")));
 
     [Theory]
-    [InlineData("PgCluster.Model", """<ProjectReference Include="../PgCluster.Engine/PgCluster.Engine.csproj" />""", "PgCluster.Model must not reference PgCluster.Engine")]
+    [InlineData(
+        "PgCluster.Model", """<ProjectReference Include="../PgCluster.Engine/PgCluster.Engine.csproj" />""",
+        "PgCluster.Model must not reference PgCluster.Engine")]
     [InlineData("PgCluster.Engine", """<PackageReference Include="Npgsql" />""", "PgCluster.Engine must not use the package Npgsql")]
-    [InlineData("PgCluster.Adapters", """<PackageReference Include="PowerShellStandard.Library" PrivateAssets="all" />""", "PgCluster.Adapters must not use the package PowerShellStandard.Library")]
-    [InlineData("PgCluster.Client", """<FrameworkReference Include="Microsoft.AspNetCore.App" />""", "PgCluster.Client must not use the framework Microsoft.AspNetCore.App")]
-    [InlineData("PgCluster.Switchover", """<ProjectReference Include="../PgCluster.Engine/PgCluster.Engine.csproj" />""", "PgCluster.Switchover must not reference PgCluster.Engine")]
-    [InlineData("PgCluster.Playground", """<ProjectReference Include="..\PgCluster.Agent\PgCluster.Agent.csproj" />""", "PgCluster.Playground must not reference PgCluster.Agent")]
-    [InlineData("PgCluster.Cmdlets", """<PackageReference Include="PowerShellStandard.Library" />""", "PgCluster.Cmdlets must keep PowerShellStandard.Library to itself")]
+    [InlineData(
+        "PgCluster.Adapters", """<PackageReference Include="PowerShellStandard.Library" PrivateAssets="all" />""",
+        "PgCluster.Adapters must not use the package PowerShellStandard.Library")]
+    [InlineData(
+        "PgCluster.Client", """<FrameworkReference Include="Microsoft.AspNetCore.App" />""",
+        "PgCluster.Client must not use the framework Microsoft.AspNetCore.App")]
+    [InlineData(
+        "PgCluster.Switchover", """<ProjectReference Include="../PgCluster.Engine/PgCluster.Engine.csproj" />""",
+        "PgCluster.Switchover must not reference PgCluster.Engine")]
+    [InlineData(
+        "PgCluster.Playground", """<ProjectReference Include="..\PgCluster.Agent\PgCluster.Agent.csproj" />""",
+        "PgCluster.Playground must not reference PgCluster.Agent")]
+    [InlineData(
+        "PgCluster.Cmdlets", """<PackageReference Include="PowerShellStandard.Library" />""",
+        "PgCluster.Cmdlets must keep PowerShellStandard.Library to itself")]
     [InlineData("PgCluster.Cmdlets", """<PackageReference Include="Npgsql" />""", "PgCluster.Cmdlets must not use the package Npgsql")]
-    [InlineData("PgCluster.Cmdlets", """<ProjectReference Include="../PgCluster.Engine/PgCluster.Engine.csproj" />""", "PgCluster.Cmdlets must not reference PgCluster.Engine")]
-    [InlineData("PgCluster.Agent", """<PackageReference Include="System.CommandLine" Version="0.1.0" />""", "PgCluster.Agent pins System.CommandLine itself")]
+    [InlineData(
+        "PgCluster.Cmdlets", """<ProjectReference Include="../PgCluster.Engine/PgCluster.Engine.csproj" />""",
+        "PgCluster.Cmdlets must not reference PgCluster.Engine")]
+    [InlineData(
+        "PgCluster.Agent", """<PackageReference Include="System.CommandLine" Version="0.1.0" />""",
+        "PgCluster.Agent pins System.CommandLine itself")]
     [InlineData("PgCluster.Agent", """<TargetFramework>net9.0</TargetFramework>""", "PgCluster.Agent sets TargetFramework")]
-    [InlineData("PgCluster.Agent", """<ProjectReference Include="../Somewhere/Else.csproj" />""", "PgCluster.Agent references Else, which is no room")]
+    [InlineData(
+        "PgCluster.Agent", """<ProjectReference Include="../Somewhere/Else.csproj" />""",
+        "PgCluster.Agent references Else, which is no room")]
     public void A_planted_mistake_is_seen(string room, string mistake, string expected)
     {
         var project = XDocument.Parse($"<Project><ItemGroup>{mistake}</ItemGroup></Project>");

@@ -7,9 +7,12 @@ namespace PgCluster.Tests.Unit.Architecture;
 /// <param name="Packages">The packages it may have at run time.</param>
 /// <param name="BuildPackages">The packages it may have while it is built only.</param>
 /// <param name="Frameworks">The shared frameworks it may use beside the base class library.</param>
-/// <param name="ForbiddenTypes">What it must not touch of the base class library: types, members, or namespaces when they end with a dot.</param>
+/// <param name="ForbiddenTypes">
+/// What it must not touch of the base class library: types, members, or namespaces when they end with a dot.
+/// </param>
 sealed record Room(
-    string Project, string Assembly, string[] Rooms, string[] Packages, string[] BuildPackages, string[] Frameworks, string[] ForbiddenTypes)
+    string Project, string Assembly, string[] Rooms, string[] Packages, string[] BuildPackages, string[] Frameworks,
+    string[] ForbiddenTypes)
 {
     const string Model = "PgCluster.Model";
     const string Core = "PgCluster.Core";
@@ -23,9 +26,12 @@ sealed record Room(
     /// <summary>The outside world: whoever decides must not touch it.</summary>
     static readonly string[] Outside =
     [
-        "System.IO.File", "System.IO.Directory", "System.IO.FileInfo", "System.IO.DirectoryInfo", "System.IO.FileStream", "System.IO.FileSystemWatcher",
-        "System.Diagnostics.Process", "System.Console", "System.Environment.GetEnvironmentVariable", "System.Environment.get_MachineName", "System.Environment.get_UserName",
-        "System.Net.Sockets.Socket", "System.Net.Sockets.TcpClient", "System.Net.Sockets.TcpListener", "System.Net.Sockets.UdpClient", "System.Net.Sockets.NetworkStream", "System.Net.Http.", "System.Net.Dns", "System.Net.Security.",
+        "System.IO.File", "System.IO.Directory", "System.IO.FileInfo", "System.IO.DirectoryInfo", "System.IO.FileStream",
+        "System.IO.FileSystemWatcher",
+        "System.Diagnostics.Process", "System.Console", "System.Environment.GetEnvironmentVariable", "System.Environment.get_MachineName",
+        "System.Environment.get_UserName",
+        "System.Net.Sockets.Socket", "System.Net.Sockets.TcpClient", "System.Net.Sockets.TcpListener", "System.Net.Sockets.UdpClient",
+        "System.Net.Sockets.NetworkStream", "System.Net.Http.", "System.Net.Dns", "System.Net.Security.",
         "System.Threading.Timer", "System.Random", "PgCluster.Core.Postgres.", "PgCluster.Core.Process.",
     ];
 
@@ -34,27 +40,39 @@ sealed record Room(
         new(Model, Model, [], [], [], [], Outside),
         new(Core, Core, [Model], ["Npgsql"], [], [], ["System.Console"]),
         new(Engine, Engine, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions"], [], [], Outside),
-        new(Adapters, Adapters, [Model, Core, Engine], ["dotnet-etcd", "Google.Protobuf", "Grpc.Net.Client", "MailKit", "Npgsql", "Tomlyn"], ["Grpc.Tools"], [], ["System.Console"]),
+        new(
+            Adapters, Adapters, [Model, Core, Engine], ["dotnet-etcd", "Google.Protobuf", "Grpc.Net.Client", "MailKit", "Npgsql", "Tomlyn"],
+            ["Grpc.Tools"], [], ["System.Console"]),
         new(Client, Client, [Model, Core, Engine, Adapters, Switchover], [], [], [], ["System.Console"]),
         new(Switchover, Switchover, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions", "Npgsql"], [], [], ["System.Console"]),
         new(Handoff, Handoff, [], ["Microsoft.Extensions.Logging.Abstractions"], [], [], ["System.Console"]),
         new(Playground, Playground, [Model, Core, Engine, Adapters, Client], [], [], [], ["System.Console"]),
-        new("PgCluster.Agent", "pgcluster", [Model, Core, Engine, Adapters, Client, Handoff, Playground], ["Grpc.AspNetCore.Server", "Grpc.HealthCheck", "System.CommandLine"], [], ["Microsoft.AspNetCore.App"], []),
-        new("PgCluster.Cmdlets", "PgCluster.Cmdlets", [Model, Client, Playground], [], ["PowerShellStandard.Library"], [], ["System.Console"]),
+        new(
+            "PgCluster.Agent", "pgcluster", [Model, Core, Engine, Adapters, Client, Handoff, Playground],
+            ["Grpc.AspNetCore.Server", "Grpc.HealthCheck", "System.CommandLine"], [], ["Microsoft.AspNetCore.App"], []),
+        new(
+            "PgCluster.Cmdlets", "PgCluster.Cmdlets", [Model, Client, Playground], [], ["PowerShellStandard.Library"], [],
+            ["System.Console"]),
     ];
 
     /// <summary>True for what PowerShell loads itself, beside the assemblies of every other module.</summary>
     public bool SharesPowerShellsContext => Project is Model or "PgCluster.Cmdlets";
 
-    /// <summary>Assemblies of the packages and frameworks that somebody may use, and the package each belongs to: what is not here is the base class library.</summary>
+    /// <summary>
+    /// Assemblies of the packages and frameworks that somebody may use, and the package each belongs to: what is not here is the base class
+    /// library.
+    /// </summary>
     public static string? PackageOf(string assembly) => assembly switch
     {
-        "Npgsql" or "Google.Protobuf" or "System.CommandLine" or "Tomlyn" or "dotnet-etcd" or "Grpc.AspNetCore.Server" or "Grpc.HealthCheck" => assembly,
+        "Npgsql" or "Google.Protobuf" or "System.CommandLine" or "Tomlyn" or "dotnet-etcd" or "Grpc.AspNetCore.Server"
+            or "Grpc.HealthCheck" => assembly,
         "Grpc.Core.Api" or "Grpc.Net.Client" or "Grpc.Net.Common" => "Grpc.Net.Client",
         "MailKit" or "MimeKit" => "MailKit",
         "System.Management.Automation" => "PowerShellStandard.Library",
         "Microsoft.Extensions.Logging.Abstractions" => assembly,
-        _ when assembly.StartsWith("Microsoft.AspNetCore", StringComparison.Ordinal) || assembly.StartsWith("Microsoft.Extensions", StringComparison.Ordinal) => "Microsoft.AspNetCore.App",
+        _
+            when assembly.StartsWith("Microsoft.AspNetCore", StringComparison.Ordinal)
+                || assembly.StartsWith("Microsoft.Extensions", StringComparison.Ordinal) => "Microsoft.AspNetCore.App",
         _ => null,
     };
 }

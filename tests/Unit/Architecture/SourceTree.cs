@@ -20,7 +20,8 @@ static class SourceTree
             .Order(StringComparer.Ordinal);
 
     /// <summary>The built assembly of a project, which need not be referenced by this test.</summary>
-    public static string AssemblyOf(string project, string assembly) => PathOf(Path.Combine("artifacts", "bin", project, BuildFolder, assembly + ".dll"));
+    public static string AssemblyOf(string project, string assembly) =>
+        PathOf(Path.Combine("artifacts", "bin", project, BuildFolder, assembly + ".dll"));
 
     static string FindRoot()
     {

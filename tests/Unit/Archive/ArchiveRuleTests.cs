@@ -34,7 +34,8 @@ public sealed class ArchiveRuleTests
     [InlineData(2, 7.5)]
     public void A_standby_keeps_unarchived_WAL_up_to_the_limit(int limit, double keptFrom)
     {
-        ReplicationSlot[] slots = [new("a", false, true, false) { RestartLsn = At(9) }, new("b", false, false, false) { RestartLsn = At(1) }];
+        ReplicationSlot[] slots =
+            [new("a", false, true, false) { RestartLsn = At(9) }, new("b", false, false, false) { RestartLsn = At(1) }];
         Assert.Equal([At(keptFrom), At(1)], ArchiveRule.HoldBack(slots, Standby, limit * Segment).Select(slot => slot.RestartLsn!.Value));
         Assert.Equal(slots, ArchiveRule.HoldBack(slots, Standby with { Archive = null }, limit * Segment));
     }

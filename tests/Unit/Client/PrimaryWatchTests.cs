@@ -27,19 +27,24 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     {
         var probe = Substitute.For<IServerProbe>();
         probe.LookAsync(Arg.Any<NodeConfig>(), Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Returns(call =>
-            new ServerLook(call.Arg<NodeConfig>().Name, _servers.GetValueOrDefault(call.Arg<NodeConfig>().Name, ServerAnswer.Standby), TimeSpan.Zero, TimeSpan.Zero, 1, new Lsn(1)));
+            new ServerLook(
+                call.Arg<NodeConfig>().Name, _servers.GetValueOrDefault(call.Arg<NodeConfig>().Name, ServerAnswer.Standby), TimeSpan.Zero,
+                TimeSpan.Zero, 1, new Lsn(1)));
         _store.WatchAsync(File.Etcd.PrimaryKey, false, Arg.Any<long>(), Arg.Any<CancellationToken>()).Returns(_ => new FakeWatch(_events));
-        _store.WatchAsync(StoreKeys.Members, true, Arg.Any<long>(), Arg.Any<CancellationToken>()).Returns(_ => new FakeWatch(_memberEvents));
+        _store.WatchAsync(StoreKeys.Members, true, Arg.Any<long>(), Arg.Any<CancellationToken>())
+            .Returns(_ => new FakeWatch(_memberEvents));
         Members(0);
         Published("h:5001", 5);
-        _changes = new PrimaryWatch(_store, probe, File, File, _time).ReadAsync(_warnings.Enqueue, TestContext.Current.CancellationToken).GetAsyncEnumerator(TestContext.Current.CancellationToken);
+        _changes = new PrimaryWatch(_store, probe, File, File, _time).ReadAsync(_warnings.Enqueue, TestContext.Current.CancellationToken)
+            .GetAsyncEnumerator(TestContext.Current.CancellationToken);
     }
 
     [Fact]
     public async Task A_node_that_came_later_is_known_by_its_name_and_looked_at()
     {
         Assert.Equal((PrimaryChangeKind.Current, "pg01", 5L), Told(await NextAsync()));
-        Members(7, new StoreEntry(StoreKeys.Members + "pg04", new MemberRecord { Host = "h", Port = 5004, Agent = "h:6004", Http = "h:7004" }.ToJson(), 7, 7, 1));
+        Members(7, new StoreEntry(
+            StoreKeys.Members + "pg04", new MemberRecord { Host = "h", Port = 5004, Agent = "h:6004", Http = "h:7004" }.ToJson(), 7, 7, 1));
         _events.Writer.TryWrite(new StoreEvent.Put(new StoreEntry(File.Etcd.PrimaryKey, "h:5004", 5, 8, 2)));
         Assert.Equal((PrimaryChangeKind.Changed, "pg04", 8L), Told(await NextAsync()));
 
@@ -99,7 +104,8 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _changes.DisposeAsync();
 
-    private static (PrimaryChangeKind Kind, string? Primary, long Revision) Told(PrimaryChange change) => (change.Kind, change.Primary, change.Revision);
+    private static (PrimaryChangeKind Kind, string? Primary, long Revision) Told(PrimaryChange change) =>
+        (change.Kind, change.Primary, change.Revision);
 
     private async Task<PrimaryChange> NextAsync()
     {
@@ -122,12 +128,16 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
         }
     }
 
-    private void Away() => _store.ListAsync(Arg.Any<string>(), Arg.Any<CancellationToken>()).Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
+    private void Away() =>
+        _store.ListAsync(Arg.Any<string>(), Arg.Any<CancellationToken>())
+            .Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
 
     private void Published(string address, long revision) => _store.ListAsync(File.Etcd.PrimaryKey, Arg.Any<CancellationToken>())
         .Returns(new StoreRange([new StoreEntry(File.Etcd.PrimaryKey, address, revision, revision, 1)], revision));
 
-    private void Members(long revision, params StoreEntry[] entries) => _store.ListAsync(StoreKeys.Members, Arg.Any<CancellationToken>()).Returns(new StoreRange(entries, revision));
+    private void Members(long revision, params StoreEntry[] entries) =>
+        _store.ListAsync(StoreKeys.Members, Arg.Any<CancellationToken>()).Returns(new StoreRange(entries, revision));
 
-    private static NodeConfig Node(string name, int port) => new() { Name = name, Host = "h", Port = port, Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
+    private static NodeConfig Node(string name, int port) =>
+        new() { Name = name, Host = "h", Port = port, Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
 }

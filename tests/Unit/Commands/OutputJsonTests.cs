@@ -7,7 +7,9 @@ using PgCluster.Agent.Commands;
 
 namespace PgCluster.Tests.Unit.Commands;
 
-/// <summary>What programs read of <c>--json</c> is what a plain serializer makes of the records: the generated one may not differ.</summary>
+/// <summary>
+/// What programs read of <c>--json</c> is what a plain serializer makes of the records: the generated one may not differ.
+/// </summary>
 public sealed class OutputJsonTests
 {
     static readonly JsonSerializerOptions _plain = new()
@@ -21,7 +23,10 @@ public sealed class OutputJsonTests
     static readonly JsonSerializerOptions _plainLine = new(_plain) { WriteIndented = false };
 
     public static TheoryData<Type> Printed =>
-        [.. typeof(OutputJson).GetCustomAttributesData().Where(a => a.AttributeType == typeof(JsonSerializableAttribute)).Select(a => (Type)a.ConstructorArguments[0].Value!)];
+        [
+            .. typeof(OutputJson).GetCustomAttributesData().Where(a => a.AttributeType == typeof(JsonSerializableAttribute))
+                .Select(a => (Type)a.ConstructorArguments[0].Value!)
+        ];
 
     [Theory]
     [MemberData(nameof(Printed))]
@@ -40,8 +45,12 @@ public sealed class OutputJsonTests
         var report = (OperationReport)Sample(typeof(OperationReport), isFull: true)!;
         var gap = (WriteGapReport)Sample(typeof(WriteGapReport), isFull: true)!;
 
-        Assert.Equal(JsonSerializer.Serialize(new { Report = report }, _plain), JsonSerializer.Serialize(new MoveOutput(report, null), OutputJson.Indented.MoveOutput));
-        Assert.Equal(JsonSerializer.Serialize(new { Report = report, WriteGap = gap }, _plain), JsonSerializer.Serialize(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput));
+        Assert.Equal(
+            JsonSerializer.Serialize(new { Report = report }, _plain),
+            JsonSerializer.Serialize(new MoveOutput(report, null), OutputJson.Indented.MoveOutput));
+        Assert.Equal(
+            JsonSerializer.Serialize(new { Report = report, WriteGap = gap }, _plain),
+            JsonSerializer.Serialize(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput));
     }
 
     /// <summary>One with a value everywhere, or one with nothing wherever nothing can be.</summary>
@@ -82,7 +91,8 @@ public sealed class OutputJsonTests
             return isFull ? Convert.ChangeType(1.5, type, null) : Activator.CreateInstance(type);
         }
 
-        return type.IsGenericType && type.GetGenericTypeDefinition() == typeof(IReadOnlyList<>) ? List(type.GetGenericArguments()[0], isFull)
+        return type.IsGenericType && type.GetGenericTypeDefinition() == typeof(IReadOnlyList<>)
+            ? List(type.GetGenericArguments()[0], isFull)
             : type.IsInterface ? throw new NotSupportedException($"no sample of {type}: add one")
             : Record(type, isFull);
     }

@@ -11,5 +11,6 @@ public sealed class PasswordArgumentsTests
     [InlineData("postgresql://app@db1:5433/shop", false)]
     [InlineData("postgresql://db1:5433/shop?application_name=a:b@c", false)]
     [InlineData("host=db1 user=app", false)]
-    public void A_password_among_the_arguments_is_noticed(string uri, bool expected) => Assert.Equal(expected, PasswordArguments.HasPassword(uri));
+    public void A_password_among_the_arguments_is_noticed(string uri, bool expected) =>
+        Assert.Equal(expected, PasswordArguments.HasPassword(uri));
 }

@@ -13,7 +13,10 @@ public sealed class BudgetRulesTests
     public static TheoryData<string, double, double, string[]> Edges => new()
     {
         { "postgres.connect_timeout", 1.999, 2, ["postgres.connect_timeout (2s) must be less than failover.health_check_timeout (2s)"] },
-        { "failover.health_check_timeout", 1.501, 1.5, ["postgres.connect_timeout (1.5s) must be less than failover.health_check_timeout (1.5s)"] },
+        {
+            "failover.health_check_timeout", 1.501, 1.5,
+            ["postgres.connect_timeout (1.5s) must be less than failover.health_check_timeout (1.5s)"]
+        },
         {
             "failover.pause_timeout", 9.999, 10,
             ["failover.pause_timeout (10s) + failover.migrate_timeout (15s), together 25s, must be less than failover.pause_expiry (25s)"]
@@ -63,10 +66,16 @@ public sealed class BudgetRulesTests
     public void A_binding_reports_a_budget_where_it_was_set()
     {
         Assert.Equal(
-            ["c.toml:4:12: failover.pause_expiry (25s) must be less than failover.lock_ttl (20s), or somebody else may begin while poolers are still paused"],
+            [
+                "c.toml:4:12: failover.pause_expiry (25s) must be less than failover.lock_ttl (20s), or somebody else may begin while "
+                    + "poolers are still paused"
+            ],
             ConfigTexts.Problems("[cluster]\nname = 'demo'\n[failover]\nlock_ttl = '20s'"));
         Assert.Equal(
-            ["--failover-lock-ttl: failover.pause_expiry (30s) must be less than failover.lock_ttl (20s), or somebody else may begin while poolers are still paused"],
+            [
+                "--failover-lock-ttl: failover.pause_expiry (30s) must be less than failover.lock_ttl (20s), or somebody else may begin "
+                    + "while poolers are still paused"
+            ],
             ConfigTexts.Problems(
                 "[cluster]\nname = 'demo'\n[failover]\nlock_ttl = '90s'",
                 new() { ["PGCLUSTER_FAILOVER_PAUSE_EXPIRY"] = "30s" },
@@ -77,5 +86,6 @@ public sealed class BudgetRulesTests
         ConfigSchema.Sections.First(section => section.Options.Any(option => option.Path == path)).Bind(
             Standard,
             entry: null,
-            new BindContext(new() { Flags = new Dictionary<string, string> { [path] = DurationText.Format(TimeSpan.FromSeconds(seconds)) } }));
+            new BindContext(
+                new() { Flags = new Dictionary<string, string> { [path] = DurationText.Format(TimeSpan.FromSeconds(seconds)) } }));
 }

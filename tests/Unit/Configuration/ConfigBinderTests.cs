@@ -17,11 +17,14 @@ public sealed class ConfigBinderTests
         Assert.Equal(new TlsConfig(), config.Tls);
         Assert.Equal(("", "postgres", "postgres"), (config.Postgres.BinDirectory, config.Postgres.User, config.Postgres.Database));
         Assert.Equal([1, 10, 1], Seconds(config.Agent.ProbeInterval, config.Agent.StateTtl, config.Agent.KeyRetryInterval));
-        Assert.Equal([60, 5, 5, 5], Seconds(config.Proxy.PollInterval, config.Proxy.GetTimeout, config.Proxy.RetryInterval, config.Proxy.PoolerTimeout));
+        Assert.Equal(
+            [60, 5, 5, 5],
+            Seconds(config.Proxy.PollInterval, config.Proxy.GetTimeout, config.Proxy.RetryInterval, config.Proxy.PoolerTimeout));
         Assert.Equal(
             [2, 5, 60, 5, 25, 5, 15, 30, 30, 1],
             Seconds(
-                failover.HealthCheckTimeout, failover.LockTimeout, failover.LockTtl, failover.PauseTimeout, failover.PauseExpiry, failover.ResumeTimeout,
+                failover.HealthCheckTimeout, failover.LockTimeout, failover.LockTtl, failover.PauseTimeout, failover.PauseExpiry,
+                failover.ResumeTimeout,
                 failover.MigrateTimeout, failover.UndoTimeout, failover.FollowTimeout, failover.BlockerAge));
         Assert.Equal((16L << 20, 16), (failover.MaxLag, failover.MaxArchiveBacklog));
         Assert.Equal((5432, 0, false), (config.Nodes[0].Port, config.Nodes[0].Weight, config.Nodes[0].NoFailover));
@@ -90,7 +93,8 @@ public sealed class ConfigBinderTests
     public void A_list_is_separated_by_commas_outside_the_file() =>
         Assert.Equal(
             ["http://a:1", "http://b:2"],
-            ConfigTexts.Load("[cluster]\nname = 'demo'", new() { ["PGCLUSTER_ETCD_ENDPOINTS"] = "http://a:1, http://b:2/" }).Config.Etcd.Endpoints);
+            ConfigTexts.Load("[cluster]\nname = 'demo'", new() { ["PGCLUSTER_ETCD_ENDPOINTS"] = "http://a:1, http://b:2/" })
+                .Config.Etcd.Endpoints);
 
     [Fact]
     public void A_size_is_an_integer_or_a_text()
@@ -102,7 +106,9 @@ public sealed class ConfigBinderTests
     [Theory]
     [InlineData("failover", "pause_timeout = 5", "failover.pause_timeout is the integer 5; expected a duration with its unit")]
     [InlineData("failover", "pause_timeout = '5'", "failover.pause_timeout is \"5\"; expected a duration with its unit")]
-    [InlineData("failover", "pause_timeout = '999ms'", "is \"999ms\"; expected a duration with its unit such as \"500ms\", \"5s\" or \"1m30s\", from 1s to 24h")]
+    [InlineData(
+        "failover", "pause_timeout = '999ms'",
+        "is \"999ms\"; expected a duration with its unit such as \"500ms\", \"5s\" or \"1m30s\", from 1s to 24h")]
     [InlineData("failover", "pause_expiry = '0.5s'", "from 1s to 24h")]
     [InlineData("failover", "resume_timeout = '0s'", "more than 0 and at most 24h")]
     [InlineData("failover", "resume_timeout = '-5s'", "more than 0 and at most 24h")]
@@ -125,7 +131,8 @@ public sealed class ConfigBinderTests
     [InlineData("etcd", "primary_key = ''", "etcd.primary_key is \"\"")]
     [InlineData("etcd", "user = ['a']", "etcd.user is an array; expected a string")]
     [InlineData("postgres", "user = ''", "postgres.user is \"\"; expected a string that is not empty")]
-    [InlineData("postgres", "user = \"a\\nb\"", "postgres.user is \"a\\nb\"; expected a string that is not empty and has no control characters")]
+    [InlineData(
+        "postgres", "user = \"a\\nb\"", "postgres.user is \"a\\nb\"; expected a string that is not empty and has no control characters")]
     [InlineData("postgres", "user = 2020-01-01", "postgres.user is a date or time")]
     [InlineData("postgres", "user = { name = 'x' }", "postgres.user is a table")]
     public void A_value_of_the_wrong_kind_or_range_is_refused_with_what_was_expected(string section, string line, string message)
@@ -142,7 +149,9 @@ public sealed class ConfigBinderTests
     [InlineData("manager = '1'", "cluster.manager is \"1\"; expected \"native\" or \"pacemaker\"")]
     [InlineData("managre = 'native'", "unknown key \"managre\" in [cluster]; did you mean manager?")]
     public void The_cluster_table_is_checked(string line, string message) =>
-        Assert.Equal([$"c.toml:3:{(line.StartsWith("managre", StringComparison.Ordinal) ? 1 : 11)}: {message}"], ConfigTexts.Problems($"[cluster]\nname = 'demo'\n{line}"));
+        Assert.Equal(
+            [$"c.toml:3:{(line.StartsWith("managre", StringComparison.Ordinal) ? 1 : 11)}: {message}"],
+            ConfigTexts.Problems($"[cluster]\nname = 'demo'\n{line}"));
 
     [Theory]
     [InlineData("a/b")]
@@ -152,7 +161,9 @@ public sealed class ConfigBinderTests
     [InlineData("é")]
     [InlineData("a123456789012345678901234567890123456789012345678901234567890123")]
     public void A_name_is_fit_for_keys_and_application_name(string name) =>
-        Assert.Contains("expected a name of letters, digits", Assert.Single(ConfigTexts.Problems($"[cluster]\nname = '{name}'")), StringComparison.Ordinal);
+        Assert.Contains(
+            "expected a name of letters, digits", Assert.Single(ConfigTexts.Problems($"[cluster]\nname = '{name}'")),
+            StringComparison.Ordinal);
 
     [Theory]
     [InlineData("host = '10.0.0.300'", "nodes[0].host is \"10.0.0.300\"; expected a host name or an IP address, without a port")]
@@ -165,7 +176,8 @@ public sealed class ConfigBinderTests
     public void The_tables_of_an_array_are_checked(string line, string message)
     {
         var key = line.Split(' ')[0];
-        var required = new[] { "name = 'n'", "host = 'h'", "agent = 'h:1'", "http = 'h:2'" }.Where(other => !other.StartsWith(key + " ", StringComparison.Ordinal));
+        var required = new[] { "name = 'n'", "host = 'h'", "agent = 'h:1'", "http = 'h:2'" }
+            .Where(other => !other.StartsWith(key + " ", StringComparison.Ordinal));
 
         var problem = Assert.Single(ConfigTexts.Problems($"[cluster]\nname = 'demo'\n[[nodes]]\n{line}\n{string.Join('\n', required)}"));
 
@@ -179,14 +191,17 @@ public sealed class ConfigBinderTests
             [
                 "c.toml:1:1: unknown key \"pause_timeout\"; did you mean failover.pause_timeout?",
                 "c.toml:2:2: unknown table \"failovr\"; did you mean [failover]?",
-                "c.toml:4:1: cluster.name is missing; expected a name of letters, digits, '.', '-' and '_' that begins with a letter or digit, "
+                "c.toml:4:1: cluster.name is missing; expected a name of letters, digits, '.', '-' and '_' that begins with a "
+                    + "letter or digit, "
                     + "at most 63 characters, in the file, as PGCLUSTER_CLUSTER_NAME or as --cluster-name",
                 "c.toml:5:1: unknown key \"colour\" in [cluster]; expected one of name, manager",
                 "c.toml:7:1: unknown key \"pause-timeout\" in [etcd]; did you mean failover.pause_timeout?",
                 "c.toml:8:3: \"nodes\" is not an array of tables; expected [[nodes]] before each",
-                "PGCLUSTER_PROXY_GET_TIMEOUT: proxy.get_timeout is \"soon\"; expected a duration with its unit such as \"500ms\", \"5s\" or \"1m30s\", "
+                "PGCLUSTER_PROXY_GET_TIMEOUT: proxy.get_timeout is \"soon\"; expected a duration with its unit such as \"500ms\", "
+                    + "\"5s\" or \"1m30s\", "
                     + "more than 0 and at most 24h",
-                "--proxy-get-timeout: proxy.get_timeout is \"late\"; expected a duration with its unit such as \"500ms\", \"5s\" or \"1m30s\", "
+                "--proxy-get-timeout: proxy.get_timeout is \"late\"; expected a duration with its unit such as \"500ms\", "
+                    + "\"5s\" or \"1m30s\", "
                     + "more than 0 and at most 24h",
             ],
             ConfigTexts.Problems(
@@ -218,7 +233,9 @@ public sealed class ConfigBinderTests
 
     [Fact]
     public void Without_a_file_a_missing_option_names_the_variable_and_the_flag() =>
-        Assert.EndsWith("in the file, as PGCLUSTER_CLUSTER_NAME or as --cluster-name", Assert.Single(ConfigTexts.Problems(null)), StringComparison.Ordinal);
+        Assert.EndsWith(
+            "in the file, as PGCLUSTER_CLUSTER_NAME or as --cluster-name", Assert.Single(ConfigTexts.Problems(null)),
+            StringComparison.Ordinal);
 
     [Theory]
     [InlineData("failover = 1", "c.toml:2:1: \"failover\" is not a table; expected [failover], once")]
@@ -226,7 +243,10 @@ public sealed class ConfigBinderTests
     [InlineData("nodes = 'pg01'", "c.toml:2:1: \"nodes\" is not an array of tables; expected [[nodes]] before each")]
     [InlineData("nodes = ['pg01']", "c.toml:2:1: \"nodes\" is not an array of tables; expected [[nodes]] before each")]
     [InlineData("poolres = []", "c.toml:2:1: unknown table \"poolres\"; did you mean [[poolers]]?")]
-    [InlineData("zzz = 1", "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [etcd], [tls], [postgres], [agent], [proxy], [leader], [rejoin], [failover], [health], [synchronous], [roles], [pacemaker], [[nodes]], [[poolers]], [[notifications]]")]
+    [InlineData(
+        "zzz = 1",
+        "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [etcd], [tls], [postgres], [agent], [proxy], [leader], [rejoin], "
+            + "[failover], [health], [synchronous], [roles], [pacemaker], [[nodes]], [[poolers]], [[notifications]]")]
     public void Tables_have_the_right_form(string line, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{line}"));
 
@@ -234,7 +254,8 @@ public sealed class ConfigBinderTests
     public void Names_of_nodes_and_of_poolers_are_unique_whatever_their_case()
     {
         var problems = ConfigTexts.Problems(
-            ConfigTexts.ThreeNodes + "[[nodes]]\nname = 'PG01'\nhost = 'h'\nagent = 'h:1'\nhttp = 'h:2'\n[[poolers]]\nname = 'app'\nhost = 'h'\nkeeper = 'h:3'");
+            ConfigTexts.ThreeNodes + "[[nodes]]\nname = 'PG01'\nhost = 'h'\nagent = 'h:1'\nhttp = 'h:2'\n[[poolers]]\nname = 'app'\n"
+                + "host = 'h'\nkeeper = 'h:3'");
 
         Assert.Equal(
             [
@@ -252,16 +273,24 @@ public sealed class ConfigBinderTests
                 "c.toml:27:8: nodes[2].host leads to \"10.0.0.1:5432\" like nodes[0].host; expected an address that no other node has",
                 "c.toml:28:9: nodes[2].agent leads to \"10.0.0.2:8432\" like nodes[1].agent; expected an address that no other node has",
             ],
-            ConfigTexts.Problems(ConfigTexts.ThreeNodes + "[[nodes]]\nname = 'pg03'\nhost = '10.0.0.1'\nagent = '10.0.0.2:8432'\nhttp = '10.0.0.3:8008'"));
+            ConfigTexts.Problems(
+                ConfigTexts.ThreeNodes + "[[nodes]]\nname = 'pg03'\nhost = '10.0.0.1'\nagent = '10.0.0.2:8432'\nhttp = '10.0.0.3:8008'"));
 
         // Another port is another server.
-        Assert.Equal(3, ConfigTexts.Load(ConfigTexts.ThreeNodes + "[[nodes]]\nname = 'pg03'\nhost = '10.0.0.1'\nport = 5433\nagent = '10.0.0.1:8434'\nhttp = '10.0.0.1:8009'").Config.Nodes.Count);
+        Assert.Equal(
+            3,
+            ConfigTexts.Load(ConfigTexts.ThreeNodes
+                + "[[nodes]]\nname = 'pg03'\nhost = '10.0.0.1'\nport = 5433\nagent = '10.0.0.1:8434'\nhttp = '10.0.0.1:8009'")
+                .Config.Nodes.Count);
     }
 
     [Fact]
     public void A_pooler_stands_beside_a_node_that_there_is() =>
         Assert.Equal(
-            ["c.toml:29:8: poolers[2].node is \"pg03\"; expected the name of one of [[nodes]], or nothing for an application host; did you mean \"pg01\"?"],
+            [
+                "c.toml:29:8: poolers[2].node is \"pg03\"; expected the name of one of [[nodes]], or nothing for an application host; "
+                    + "did you mean \"pg01\"?"
+            ],
             ConfigTexts.Problems(ConfigTexts.ThreeNodes + "[[poolers]]\nname = 'x'\nhost = 'h'\n\nnode = 'pg03'"));
 
     [Theory]
@@ -269,7 +298,10 @@ public sealed class ConfigBinderTests
     [InlineData("protection", 1, null)]
     [InlineData("performance", 2, null)]
     [InlineData("manual", 2, null)]
-    [InlineData("availability", 2, "synchronous.standbys (2) with synchronous.mode (\"availability\") is more than the 1 standbys that [[nodes]] without no_failover leave beside a primary; expected at most that many")]
+    [InlineData(
+        "availability", 2,
+        "synchronous.standbys (2) with synchronous.mode (\"availability\") is more than the 1 standbys that [[nodes]] without no_failover "
+            + "leave beside a primary; expected at most that many")]
     [InlineData("protection", 2, "synchronous.standbys (2) with synchronous.mode (\"protection\") is more than")]
     public void Commits_wait_for_no_more_standbys_than_there_can_be(string mode, int standbys, string? problem)
     {
@@ -285,8 +317,14 @@ public sealed class ConfigBinderTests
     }
 
     [Theory]
-    [InlineData("availability", 1, 1, "c.toml:6:12: roles.voters (1) with synchronous.mode (\"availability\") leaves fewer voters beside the primary than synchronous.standbys (1) asks for; expected at least 2")]
-    [InlineData("protection", 3, 3, "roles.voters (3) with synchronous.mode (\"protection\") leaves fewer voters beside the primary than synchronous.standbys (3) asks for; expected at least 4")]
+    [InlineData(
+        "availability", 1, 1,
+        "c.toml:6:12: roles.voters (1) with synchronous.mode (\"availability\") leaves fewer voters beside the primary than "
+            + "synchronous.standbys (1) asks for; expected at least 2")]
+    [InlineData(
+        "protection", 3, 3,
+        "roles.voters (3) with synchronous.mode (\"protection\") leaves fewer voters beside the primary than synchronous.standbys (3) asks "
+            + "for; expected at least 4")]
     [InlineData("availability", 4, 3, null)]
     [InlineData("performance", 1, 1, null)]
     [InlineData("manual", 1, 1, null)]
@@ -316,27 +354,37 @@ public sealed class ConfigBinderTests
     [InlineData("['/bin/roles', 1]")]
     [InlineData("[\"/bin/roles\", \"\\u0001\"]")]
     public void A_hook_that_is_no_program_is_refused(string value) =>
-        Assert.StartsWith("c.toml:2:14: roles.hook", Assert.Single(ConfigTexts.Problems($"cluster.name = 'demo'\nroles.hook = {value}")), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "c.toml:2:14: roles.hook", Assert.Single(ConfigTexts.Problems($"cluster.name = 'demo'\nroles.hook = {value}")),
+            StringComparison.Ordinal);
 
     [Fact]
     public void Pacemaker_and_the_agents_do_not_both_write_the_list() =>
         Assert.Equal(
-            ["c.toml:3:20: synchronous.mode (\"availability\") needs cluster.manager \"native\"; expected \"manual\", or two managers would write synchronous_standby_names"],
+            [
+                "c.toml:3:20: synchronous.mode (\"availability\") needs cluster.manager \"native\"; expected \"manual\", "
+                    + "or two managers would write synchronous_standby_names"
+            ],
             ConfigTexts.Problems("cluster.name = 'demo'\ncluster.manager = 'pacemaker'\nsynchronous.mode = 'availability'"));
 
     [Theory]
     [InlineData("tls.ca_file = 'a'", "c.toml:2:15: tls.ca_file without tls.cert_file and tls.key_file; expected all of them or none")]
-    [InlineData("tls.ca_file = 'a'\ntls.key_file = 'k'", "c.toml:3:16: tls.ca_file and tls.key_file without tls.cert_file; expected all of them or none")]
+    [InlineData(
+        "tls.ca_file = 'a'\ntls.key_file = 'k'",
+        "c.toml:3:16: tls.ca_file and tls.key_file without tls.cert_file; expected all of them or none")]
     [InlineData("etcd.cert_file = 'c'", "c.toml:2:18: etcd.cert_file without etcd.key_file; expected both or none")]
     [InlineData("etcd.user = 'u'", "c.toml:2:13: etcd.user without etcd.password_file; expected both or none")]
     public void What_belongs_together_is_given_together(string lines, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{lines}"));
 
     [Fact]
-    public void The_ca_of_etcd_may_stand_alone() => Assert.Equal("ca", ConfigTexts.Load("cluster.name = 'demo'\netcd.ca_file = 'ca'").Config.Etcd.CaFile);
+    public void The_ca_of_etcd_may_stand_alone() =>
+        Assert.Equal("ca", ConfigTexts.Load("cluster.name = 'demo'\netcd.ca_file = 'ca'").Config.Etcd.CaFile);
 
     [Theory]
-    [InlineData("PGCLUSTER_FAILOVER_PAUSE_TIMOUT", "PGCLUSTER_FAILOVER_PAUSE_TIMOUT: unknown variable; did you mean PGCLUSTER_FAILOVER_PAUSE_TIMEOUT?")]
+    [InlineData(
+        "PGCLUSTER_FAILOVER_PAUSE_TIMOUT",
+        "PGCLUSTER_FAILOVER_PAUSE_TIMOUT: unknown variable; did you mean PGCLUSTER_FAILOVER_PAUSE_TIMEOUT?")]
     [InlineData("PGCLUSTER_NODES_PORT", "PGCLUSTER_NODES_PORT: unknown variable; options of [[nodes]] can only stand in the file")]
     public void A_misspelt_variable_is_not_silently_ignored(string variable, string message) =>
         Assert.Equal([message], ConfigTexts.Problems("cluster.name = 'demo'", new() { [variable] = "5s" }));
@@ -360,7 +408,8 @@ public sealed class ConfigBinderTests
     [InlineData("root:hunter2@etcd:2379")]
     public void A_password_in_a_URL_is_refused_and_not_repeated(string url)
     {
-        var problems = string.Join('\n', ConfigTexts.Problems($"cluster.name = 'demo'\netcd.endpoints = ['{url}']", new() { ["PGCLUSTER_ETCD_ENDPOINTS"] = url }));
+        var problems = string.Join(
+            '\n', ConfigTexts.Problems($"cluster.name = 'demo'\netcd.endpoints = ['{url}']", new() { ["PGCLUSTER_ETCD_ENDPOINTS"] = url }));
 
         Assert.Contains("credentials", problems, StringComparison.Ordinal);
         Assert.DoesNotContain("hunter2", problems, StringComparison.Ordinal);
@@ -369,7 +418,8 @@ public sealed class ConfigBinderTests
     [Fact]
     public void A_password_under_an_unknown_key_is_not_repeated() =>
         Assert.Equal(
-            ["c.toml:2:6: unknown key \"password\" in [etcd]; expected one of endpoints, namespace, user, password_file, ca_file, cert_file, key_file, "
+            ["c.toml:2:6: unknown key \"password\" in [etcd]; expected one of endpoints, namespace, user, password_file, ca_file, "
+                + "cert_file, key_file, "
                 + "timeout, dial_timeout, keep_alive_time, keep_alive_timeout, primary_key"],
             ConfigTexts.Problems("cluster.name = 'demo'\netcd.password = 'hunter2'"));
 

@@ -26,12 +26,32 @@ public sealed class ConfigRendererTests
         Postgres = new() { BinDirectory = "/bin", User = "u", Database = "d", PasswordFile = "p", ReplicationUser = "r" },
         Nodes =
         [
-            new() { Name = "pg01", Host = "::1", Port = 1, Agent = new("::1", 2), Http = new("h", 3), DataDirectory = "/d", Weight = -1, NoFailover = true },
+            new()
+            {
+                Name = "pg01",
+                Host = "::1",
+                Port = 1,
+                Agent = new("::1", 2),
+                Http = new("h", 3),
+                DataDirectory = "/d",
+                Weight = -1,
+                NoFailover = true
+            },
             new() { Name = "pg02", Host = "h", Agent = new("h", 4), Http = new("h", 5), FailureDomain = "rack 2", LogFile = "/l" },
         ],
         Poolers =
         [
-            new() { Name = "pool", Host = "h", Port = 6, Node = "pg02", Keeper = new("h", 7), SocketDirectory = "/s", ConfigFile = "/i", TemplateFile = "/t" },
+            new()
+            {
+                Name = "pool",
+                Host = "h",
+                Port = 6,
+                Node = "pg02",
+                Keeper = new("h", 7),
+                SocketDirectory = "/s",
+                ConfigFile = "/i",
+                TemplateFile = "/t"
+            },
             new() { Name = "app", Host = "h", Keeper = new("h", 8), User = "u", PasswordFile = "/p", Database = "d" },
         ],
         Agent = new() { ProbeInterval = TimeSpan.FromMilliseconds(1), StateTtl = TimeSpan.FromHours(24) },
@@ -63,12 +83,22 @@ public sealed class ConfigRendererTests
         var lines = ConfigRenderer.Render(loaded.Config, comments: true, loaded.Origins).Split('\n');
 
         AssertFollows(lines, "# The cluster's name. (name; required; from c.toml:2:8)", "name = \"demo\"");
-        AssertFollows(lines, "# Prefix of every key; empty for none. (key prefix; default /pgcluster/ and the cluster's name; from default)", "namespace = \"/pgcluster/demo\"");
-        AssertFollows(lines, "# How long one pooler may take to pause. (duration; default \"5s\"; from --failover-pause-timeout)", "pause_timeout = \"6s\"");
-        AssertFollows(lines, "# WAL a target may lag behind before a planned failover refuses. (bytes; default \"16MiB\"; from PGCLUSTER_FAILOVER_MAX_LAG)", "max_lag = \"1GiB\"");
+        AssertFollows(
+            lines, "# Prefix of every key; empty for none. (key prefix; default /pgcluster/ and the cluster's name; from default)",
+            "namespace = \"/pgcluster/demo\"");
+        AssertFollows(
+            lines, "# How long one pooler may take to pause. (duration; default \"5s\"; from --failover-pause-timeout)",
+            "pause_timeout = \"6s\"");
+        AssertFollows(
+            lines,
+            "# WAL a target may lag behind before a planned failover refuses. (bytes; default \"16MiB\"; from PGCLUSTER_FAILOVER_MAX_LAG)",
+            "max_lag = \"1GiB\"");
         AssertFollows(lines, "# Port of its PostgreSQL. (TCP port; default 5432; from default)", "port = 5432");
-        AssertFollows(lines, "# Where its agent serves the agent API. (host:port; required; from c.toml:13:9)", "agent = \"10.0.0.2:8432\"");
-        AssertFollows(lines, "# Where the process listens that keeps its pauses. (host:port; default the agent of its node; from default)", "keeper = \"10.0.0.1:8432\"");
+        AssertFollows(
+            lines, "# Where its agent serves the agent API. (host:port; required; from c.toml:13:9)", "agent = \"10.0.0.2:8432\"");
+        AssertFollows(
+            lines, "# Where the process listens that keeps its pauses. (host:port; default the agent of its node; from default)",
+            "keeper = \"10.0.0.1:8432\"");
     }
 
     [Fact]
@@ -87,7 +117,9 @@ public sealed class ConfigRendererTests
 
         Assert.DoesNotContain("notifications", text, StringComparison.Ordinal);
         var options = ConfigSchema.Options.Where(option => option.Section != "notifications").ToList();
-        var later = options.Where(option => rendered.Origins[option.IsInArray ? $"{option.Section}[1].{option.Name}" : option.Path].Source != ConfigSource.File).ToList();
+        var later = options.Where(
+            option => rendered.Origins[option.IsInArray ? $"{option.Section}[1].{option.Name}" : option.Path].Source != ConfigSource.File)
+            .ToList();
         Assert.Equal(OfFirstRelease, options.Count - later.Count);
         Assert.All(later, option => Assert.Contains($"\n# {option.Name} = {option.DefaultText}\n", text, StringComparison.Ordinal));
     }
@@ -103,7 +135,8 @@ public sealed class ConfigRendererTests
         Assert.Contains("\n[roles]\nvoters = 5\n\n", Render(changed, comments: false), StringComparison.Ordinal);
         Assert.All([config, changed], c => Assert.Equal(c, ConfigTexts.Load(Render(c, comments: true)).Config));
 
-        static string Render(ClusterConfig c, bool comments) => ConfigRenderer.Render(c, comments, null, option => option.Section != "roles");
+        static string Render(ClusterConfig c, bool comments) =>
+            ConfigRenderer.Render(c, comments, null, option => option.Section != "roles");
     }
 
     [Fact]

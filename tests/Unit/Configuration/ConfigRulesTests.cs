@@ -43,15 +43,18 @@ public sealed class ConfigRulesTests
     [InlineData("pg02", "pg02")]
     [InlineData("pg09", "pg09")]
     [InlineData("", "")]
-    public void A_name_is_known_in_any_letter_case(string typed, string meant) => Assert.Equal(meant, ConfigTexts.Load(ConfigTexts.ThreeNodes).Config.NodeNamed(typed));
+    public void A_name_is_known_in_any_letter_case(string typed, string meant) =>
+        Assert.Equal(meant, ConfigTexts.Load(ConfigTexts.ThreeNodes).Config.NodeNamed(typed));
 
     private static NodeConfig Node(string text, int number)
     {
         var (name, rest) = (text.Split('@')[0], text.Split('@')[1]);
-        var (address, directory) = (rest[..rest.IndexOf('/', StringComparison.Ordinal)], rest[rest.IndexOf('/', StringComparison.Ordinal)..]);
+        var (address, directory) =
+            (rest[..rest.IndexOf('/', StringComparison.Ordinal)], rest[rest.IndexOf('/', StringComparison.Ordinal)..]);
         return new NodeConfig
         {
-            Name = name, Host = address[..address.LastIndexOf(':')], Port = int.Parse(address[(address.LastIndexOf(':') + 1)..], System.Globalization.CultureInfo.InvariantCulture),
+            Name = name, Host = address[..address.LastIndexOf(':')],
+            Port = int.Parse(address[(address.LastIndexOf(':') + 1)..], System.Globalization.CultureInfo.InvariantCulture),
             Agent = new HostPort("a", number), Http = new HostPort("a", 10 + number), DataDirectory = directory == "/" ? "" : directory,
         };
     }

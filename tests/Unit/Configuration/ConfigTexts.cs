@@ -34,7 +34,8 @@ static class ConfigTexts
 
         """;
 
-    public static LoadedConfig Load(string? toml, Dictionary<string, string>? environment = null, Dictionary<string, string>? flags = null) =>
+    public static LoadedConfig Load(
+        string? toml, Dictionary<string, string>? environment = null, Dictionary<string, string>? flags = null) =>
         ConfigBinder.Bind(new()
         {
             File = toml is null ? null : TomlReader.Parse(toml, "c.toml"),

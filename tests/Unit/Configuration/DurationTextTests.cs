@@ -62,7 +62,8 @@ public sealed class DurationTextTests
     [InlineData("01:30", 5400)]
     [InlineData("1.00:00:30", 86_430)]
     [InlineData("-5", -5)]
-    public void Reads_what_people_type(string text, double seconds) => Assert.Equal(TimeSpan.FromSeconds(seconds), DurationText.TryReadTyped(text));
+    public void Reads_what_people_type(string text, double seconds) =>
+        Assert.Equal(TimeSpan.FromSeconds(seconds), DurationText.TryReadTyped(text));
 
     [Theory]
     [InlineData("")]

@@ -6,7 +6,9 @@ namespace PgCluster.Tests.Unit.Configuration;
 /// <summary>An option that is declared is read: from the file, and where it can be, from its variable and its flag.</summary>
 public sealed class EveryOptionIsReadTests
 {
-    /// <summary>For each option a value that is not its default, as the file has it; what else the file needs with it comes behind.</summary>
+    /// <summary>
+    /// For each option a value that is not its default, as the file has it; what else the file needs with it comes behind.
+    /// </summary>
     static readonly Dictionary<string, (string Value, string Also)> Samples = new()
     {
         ["cluster.name"] = ("\"other\"", ""),
@@ -150,7 +152,8 @@ public sealed class EveryOptionIsReadTests
 
     public static TheoryData<string> AllPaths => [.. ConfigSchema.Options.Select(option => option.Path)];
 
-    public static TheoryData<string> PathsOutsideArrays => [.. ConfigSchema.Options.Where(option => !option.IsInArray).Select(option => option.Path)];
+    public static TheoryData<string> PathsOutsideArrays =>
+        [.. ConfigSchema.Options.Where(option => !option.IsInArray).Select(option => option.Path)];
 
     [Fact]
     public void Every_option_has_a_sample_and_every_sample_an_option() =>
@@ -194,7 +197,11 @@ public sealed class EveryOptionIsReadTests
         var standard = ConfigTexts.Load(File(option, withSample: false)).Config;
         // The variable says what the file without the sample says, so that only the flag can make the difference.
         var lower = Leaves(standard)[PropertyPath(path)];
-        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" or "rejoin.external_slots" or "postgres.allow_from" || lower is "" or null ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
+        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients"
+            or "rejoin.external_slots" or "postgres.allow_from"
+            || lower is "" or null
+            ? []
+            : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
 
         var actual = ConfigTexts.Load(File(option, withSample: false), environment, new() { [path] = AsText(path) });
 
@@ -237,7 +244,8 @@ public sealed class EveryOptionIsReadTests
         var (value, also) = Samples[option.Path];
         var required = RequiredKeys.GetValueOrDefault(option.Section, []);
         // The other options of an all-or-nothing group need a value of this one also without the sample.
-        var group = option.Path is "etcd.user" or "etcd.password_file" or "etcd.cert_file" or "etcd.key_file" || (option.Section == "tls" && option.Name is not ("operators" or "data_loss_operators"));
+        var group = option.Path is "etcd.user" or "etcd.password_file" or "etcd.cert_file" or "etcd.key_file"
+            || (option.Section == "tls" && option.Name is not ("operators" or "data_loss_operators"));
         var standard = group ? "\"/other\"" : required.FirstOrDefault(key => key.Key == option.Name).Value;
         var own = withSample ? value : standard;
 
@@ -272,7 +280,8 @@ public sealed class EveryOptionIsReadTests
     static string AsVariable(object value) => value switch
     {
         TimeSpan duration => DurationText.Format(duration),
-        ClusterManager or CrashPolicy or FailoverMode or WatchdogMode or SynchronousMode or SynchronousMethod or ServerAuthentication => value.ToString()!.ToLowerInvariant(),
+        ClusterManager or CrashPolicy or FailoverMode or WatchdogMode or SynchronousMode or SynchronousMethod or ServerAuthentication =>
+            value.ToString()!.ToLowerInvariant(),
         QuorumRule.StrictMajority => "strict_majority",
         _ => value.ToString()!,
     };
@@ -295,15 +304,18 @@ public sealed class EveryOptionIsReadTests
     static Dictionary<string, object?> Leaves(object record, string prefix = "")
     {
         var leaves = new Dictionary<string, object?>();
-        foreach (var property in record.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance).Where(property => property.CanWrite))
+        foreach (var property in record.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance)
+            .Where(property => property.CanWrite))
         {
             var value = property.GetValue(record);
             IEnumerable<KeyValuePair<string, object?>> below = value switch
             {
                 ConfigList<NodeConfig> nodes => nodes.SelectMany((node, i) => Leaves(node, $"{prefix}Nodes[{i}].")),
                 ConfigList<PoolerConfig> poolers => poolers.SelectMany((pooler, i) => Leaves(pooler, $"{prefix}Poolers[{i}].")),
-                ConfigList<NotificationConfig> receivers => receivers.SelectMany((receiver, i) => Leaves(receiver, $"{prefix}Notifications[{i}].")),
-                not null when value.GetType().Name.EndsWith("Config", StringComparison.Ordinal) => Leaves(value, $"{prefix}{property.Name}."),
+                ConfigList<NotificationConfig> receivers =>
+                    receivers.SelectMany((receiver, i) => Leaves(receiver, $"{prefix}Notifications[{i}].")),
+                not null when value.GetType().Name.EndsWith("Config", StringComparison.Ordinal) =>
+                    Leaves(value, $"{prefix}{property.Name}."),
                 _ => [new(prefix + property.Name, value)],
             };
             foreach (var (name, leaf) in below)

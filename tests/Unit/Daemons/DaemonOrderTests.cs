@@ -26,7 +26,8 @@ public sealed class DaemonOrderTests
     [InlineData(DaemonOrderKind.Drain, true)]
     [InlineData(DaemonOrderKind.Stop, false)]
     internal void One_without_a_directory_hears_nothing_but_a_stop(DaemonOrderKind kind, bool refused) =>
-        Assert.Equal(refused ? Reason.NotSupportedHere : null, DaemonOrderRule.Refusal(Daemon with { CanBeFollowed = false }, kind)?.Reason);
+        Assert.Equal(
+            refused ? Reason.NotSupportedHere : null, DaemonOrderRule.Refusal(Daemon with { CanBeFollowed = false }, kind)?.Reason);
 
     [Theory]
     [InlineData(DaemonOrderKind.Upgrade, false)]
@@ -43,7 +44,16 @@ public sealed class DaemonOrderTests
     [Fact]
     public void Records_and_orders_are_read_as_they_were_written()
     {
-        var daemon = Daemon with { Listeners = ["grpc 127.0.0.1:1"], TakeoverMs = 1.5, DrainEndsAt = DateTimeOffset.UnixEpoch, Error = "why", StartedBy = 3, StartTicks = 9, Unit = "a.service" };
+        var daemon = Daemon with
+        {
+            Listeners = ["grpc 127.0.0.1:1"],
+            TakeoverMs = 1.5,
+            DrainEndsAt = DateTimeOffset.UnixEpoch,
+            Error = "why",
+            StartedBy = 3,
+            StartTicks = 9,
+            Unit = "a.service"
+        };
         Assert.Equivalent(daemon, DaemonRecord.FromJson(DaemonRecord.ToJson(daemon)), strict: true);
         var order = new DaemonOrder(DaemonOrderKind.Drain, TimeSpan.FromSeconds(2.5));
         Assert.Equal(order, DaemonOrder.FromJson(order.ToJson()));

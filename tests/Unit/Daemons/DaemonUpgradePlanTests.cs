@@ -17,8 +17,10 @@ public sealed class DaemonUpgradePlanTests
         Assert.Equal(("upgrade", "observe-far,proxy-app,supervise-pg02,supervise-pg03,supervise-pg01"), (plan.Kind, plan.Node));
         Assert.Equal(
             [
-                "lock ", "rehearse observe-far", "rehearse proxy-app", "rehearse supervise-pg02", "rehearse supervise-pg03", "rehearse supervise-pg01",
-                "follow observe-far", "drain observe-far", "follow proxy-app", "drain proxy-app", "follow supervise-pg02", "drain supervise-pg02", "follow supervise-pg03", "drain supervise-pg03",
+                "lock ", "rehearse observe-far", "rehearse proxy-app", "rehearse supervise-pg02", "rehearse supervise-pg03",
+                "rehearse supervise-pg01",
+                "follow observe-far", "drain observe-far", "follow proxy-app", "drain proxy-app", "follow supervise-pg02",
+                "drain supervise-pg02", "follow supervise-pg03", "drain supervise-pg03",
                 "follow supervise-pg01", "drain supervise-pg01",
             ],
             plan.Steps.Select(s => $"{s.Name} {s.Node}"));
@@ -30,7 +32,8 @@ public sealed class DaemonUpgradePlanTests
     {
         var asked = Assess([Daemon("proxy-app")], new DaemonUpgradeRequest { DrainTimeout = TimeSpan.FromSeconds(90) });
         var configured = Assess([Daemon("proxy-app")], new DaemonUpgradeRequest());
-        Assert.Equal(60, asked.Steps.Single(s => s.Name == "drain").BudgetSeconds - configured.Steps.Single(s => s.Name == "drain").BudgetSeconds);
+        Assert.Equal(
+            60, asked.Steps.Single(s => s.Name == "drain").BudgetSeconds - configured.Steps.Single(s => s.Name == "drain").BudgetSeconds);
     }
 
     [Fact]
@@ -43,7 +46,9 @@ public sealed class DaemonUpgradePlanTests
     [Fact]
     public void A_name_that_no_daemon_at_work_has_is_refused()
     {
-        var plan = Assess([Daemon("proxy-app"), Daemon("supervise-pg01") with { State = DaemonState.Failed }], new DaemonUpgradeRequest { Names = ["proxy-app", "supervise-pg01"] });
+        var plan = Assess(
+            [Daemon("proxy-app"), Daemon("supervise-pg01") with { State = DaemonState.Failed }],
+            new DaemonUpgradeRequest { Names = ["proxy-app", "supervise-pg01"] });
         Assert.Equal(Reason.InvalidArgument, plan.Refusal?.Reason);
         Assert.Empty(plan.Steps);
     }
@@ -53,7 +58,8 @@ public sealed class DaemonUpgradePlanTests
     {
         var plan = Assess([Daemon("proxy-app"), Daemon("supervise-pg01") with { CanBeFollowed = false }], new DaemonUpgradeRequest());
         Assert.Equal(Reason.NotSupportedHere, plan.Refusal?.Reason);
-        Assert.Contains("agent.handoff_directory", plan.Checks.Single(c => c.Status == CheckStatus.Failed).Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "agent.handoff_directory", plan.Checks.Single(c => c.Status == CheckStatus.Failed).Evidence, StringComparison.Ordinal);
         Assert.Empty(plan.Steps);
     }
 
@@ -96,5 +102,8 @@ public sealed class DaemonUpgradePlanTests
         CanBeFollowed = true,
     };
 
-    private static OperationPlan Assess(IEnumerable<ClusterDaemon> daemons, DaemonUpgradeRequest request) => Plans.Of(SampleView.Sound(), new DaemonList([.. daemons.Select(d => new SeenDaemon(d, "here:1"))], []), request, new ClusterConfig { Name = "demo" });
+    private static OperationPlan Assess(IEnumerable<ClusterDaemon> daemons, DaemonUpgradeRequest request) =>
+        Plans.Of(
+            SampleView.Sound(), new DaemonList([.. daemons.Select(d => new SeenDaemon(d, "here:1"))], []), request,
+            new ClusterConfig { Name = "demo" });
 }

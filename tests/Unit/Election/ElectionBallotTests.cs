@@ -19,7 +19,8 @@ public sealed class ElectionBallotTests
         Put(StoreKeys.Synchronous, SynchronousPolicyRecord.Parse("pg01", 1, "ANY 1 (pg02, pg03)").ToJson());
         var config = new ClusterConfig { Name = "test", Nodes = [Node("pg01"), Node("pg02"), Node("pg03")] };
 
-        var verdict = await (await ElectionBallot.ReadAsync(_store, config, cancel)).VoteAsync(config, (node, _) => Task.FromResult(Vote(node.Name)), "pg01", _ => null, TimeProvider.System, cancel);
+        var verdict = await (await ElectionBallot.ReadAsync(_store, config, cancel))
+            .VoteAsync(config, (node, _) => Task.FromResult(Vote(node.Name)), "pg01", _ => null, TimeProvider.System, cancel);
 
         Assert.Equal("pg03", verdict.Winner);
         Assert.True(verdict.Vouched);
@@ -47,7 +48,8 @@ public sealed class ElectionBallotTests
     {
         var ballot = await BallotAsync("pg01", timeline: 1, "pg02, pg03");
 
-        Assert.Equal(winner, ballot.Rehearse(Three, [Vote("pg02") with { RecordsAreOutdated = hasSeenIt }, Vote("pg03")], _ => null).Winner);
+        Assert.Equal(
+            winner, ballot.Rehearse(Three, [Vote("pg02") with { RecordsAreOutdated = hasSeenIt }, Vote("pg03")], _ => null).Winner);
     }
 
     private static ClusterConfig Three => new() { Name = "test", Nodes = [Node("pg01"), Node("pg02"), Node("pg03")] };
@@ -60,13 +62,17 @@ public sealed class ElectionBallotTests
         return ElectionBallot.ReadAsync(_store, Three, TestContext.Current.CancellationToken);
     }
 
-    private static NodeConfig Node(string name) => new() { Name = name, Host = "127.0.0.1", Agent = new HostPort("127.0.0.1", 1), Http = new HostPort("127.0.0.1", 2) };
+    private static NodeConfig Node(string name) =>
+        new() { Name = name, Host = "127.0.0.1", Agent = new HostPort("127.0.0.1", 1), Http = new HostPort("127.0.0.1", 2) };
 
     private static NodeReport Vote(string name) =>
-        new(name, new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, Timeline = 1, Lsn = new Lsn(9) }, "1", DateTimeOffset.UnixEpoch)
+        new(
+            name, new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, Timeline = 1, Lsn = new Lsn(9) }, "1",
+            DateTimeOffset.UnixEpoch)
         {
             CannotLead = name == "pg02" ? "its guard does not start" : null,
         };
 
-    private void Put(string key, string value) => _store.GetAsync(key, Arg.Any<CancellationToken>()).Returns(new StoreEntry(key, value, 1, 1, 1));
+    private void Put(string key, string value) =>
+        _store.GetAsync(key, Arg.Any<CancellationToken>()).Returns(new StoreEntry(key, value, 1, 1, 1));
 }

@@ -60,11 +60,14 @@ public sealed class ElectionCasesTests
 
     [Fact]
     public void A_node_that_comes_back_does_not_take_the_lead_back() =>
-        Assert.Equal(NodeAction.Follow, NodeRule.Decide(Standby() with { Leader = new LeaderRecord("g2", 2, "t"), LastLeader = Last, LeaderIsPrimary = true, LeaderStreams = true }));
+        Assert.Equal(NodeAction.Follow, NodeRule.Decide(
+            Standby() with { Leader = new LeaderRecord("g2", 2, "t"), LastLeader = Last, LeaderIsPrimary = true, LeaderStreams = true }));
 
     [Fact]
     public void As_long_as_the_lease_lives_nobody_is_elected() =>
-        Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, LeaderIsPrimary = false }));
+        Assert.Equal(
+            NodeAction.None,
+            NodeRule.Decide(Standby() with { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, LeaderIsPrimary = false }));
 
     [Fact]
     public void Whoever_led_before_may_be_elected_again() =>
@@ -86,7 +89,8 @@ public sealed class ElectionCasesTests
         Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { LastLeader = Last, Mode = FailoverMode.Manual }));
 
         var primary = SampleView.Sound().Nodes[0].Node;
-        ReadCandidate[] nodes = [new(primary, HealthState.Unhealthy, false, "gone"), new(SampleView.Sound().Nodes[1].Node, HealthState.Healthy, false, "well")];
+        ReadCandidate[] nodes =
+            [new(primary, HealthState.Unhealthy, false, "gone"), new(SampleView.Sound().Nodes[1].Node, HealthState.Healthy, false, "well")];
         var error = Assert.Throws<PgClusterException>(() => ReadRouter.Choose("c", nodes, new ReadRequest { ForcePrimary = true }, _ => 0));
         Assert.Equal(Reason.NoSuitableNode, error.Reason);
         Assert.Contains("pg01 is not healthy: gone", error.Message, StringComparison.Ordinal);
@@ -98,10 +102,17 @@ public sealed class ElectionCasesTests
         var address = HostPort.TryParse("10.0.0.1:1")!;
         var config = new ClusterConfig
         {
-            Name = "c", Nodes = [new NodeConfig { Name = "p", Host = "h", Agent = address, Http = address }, new NodeConfig { Name = "g1", Host = "h", Agent = address, Http = address }],
+            Name = "c",
+            Nodes =
+            [
+                new NodeConfig { Name = "p", Host = "h", Agent = address, Http = address },
+                new NodeConfig { Name = "g1", Host = "h", Agent = address, Http = address }
+            ],
         };
-        var (store, peers, agent, silent) = (Substitute.For<IClusterStore>(), Substitute.For<IClusterPeers>(), Substitute.For<INodeAgent>(), Substitute.For<INodeAgent>());
-        agent.GetStatusAsync(Arg.Any<CancellationToken>()).Returns(new NodeReport("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary }, "1", default));
+        var (store, peers, agent, silent) =
+            (Substitute.For<IClusterStore>(), Substitute.For<IClusterPeers>(), Substitute.For<INodeAgent>(), Substitute.For<INodeAgent>());
+        agent.GetStatusAsync(Arg.Any<CancellationToken>())
+            .Returns(new NodeReport("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary }, "1", default));
         silent.GetStatusAsync(Arg.Any<CancellationToken>()).ThrowsAsync(new PgClusterException(Reason.AgentUnreachable, "no route"));
         peers.Node("p").Returns(agent);
         peers.Node("g1").Returns(silent);
@@ -109,7 +120,9 @@ public sealed class ElectionCasesTests
 
         var nodes = await new ClusterObserver(Scopes.Of(store, peers, config)).ObserveNodesAsync(TestContext.Current.CancellationToken);
 
-        Assert.Equal([("p", NodeRole.Primary, NodeState.Running), ("g1", NodeRole.Unknown, NodeState.Unreachable)], nodes.Select(n => (n.Name, n.Node.Role, n.Node.State)));
+        Assert.Equal(
+            [("p", NodeRole.Primary, NodeState.Running), ("g1", NodeRole.Unknown, NodeState.Unreachable)],
+            nodes.Select(n => (n.Name, n.Node.Role, n.Node.State)));
         Assert.Equal("no route", nodes[1].Node.Evidence);
     }
 
@@ -123,11 +136,18 @@ public sealed class ElectionCasesTests
     [Fact]
     public void A_cluster_of_one_node_leads_at_once_and_once_it_has_left_nobody_does()
     {
-        var running = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { MayBegin = true };
+        var running = new NodeSituation(
+            "p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { MayBegin = true };
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(running));
 
         // A person stopped it: it gives the leadership back, stays down, and who led is still known.
-        var stopped = running with { Server = running.Server with { State = NodeState.Stopped }, Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true };
+        var stopped = running with
+        {
+            Server = running.Server with { State = NodeState.Stopped },
+            Leader = new LeaderRecord("p", 1, "t"),
+            LastLeader = Last,
+            HoldsLease = true
+        };
         Assert.Equal(NodeAction.ReleaseLeadership, NodeRule.Decide(stopped));
         stopped = stopped with { Leader = null, HoldsLease = false, LastLeader = Last with { Left = "PostgreSQL was stopped" } };
         Assert.Equal(NodeAction.None, NodeRule.Decide(stopped));
@@ -155,22 +175,32 @@ public sealed class ElectionCasesTests
         }
 
         bool? well = clinic.See("p").Of("p").State switch { HealthState.Healthy => true, HealthState.Unhealthy => false, _ => null };
-        var nodes = new[] { "p=5", "g1=5" }.Select(n => Node(silent ? n + "!" : n) with { Healthy = n[0] == 'p' ? well : null, Weight = n[0] == 'p' ? 1 : 0 }).ToArray();
+        var nodes = new[] { "p=5", "g1=5" }
+            .Select(n => Node(silent ? n + "!" : n) with { Healthy = n[0] == 'p' ? well : null, Weight = n[0] == 'p' ? 1 : 0 }).ToArray();
 
-        Assert.Equal(winner, ElectionRule.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), 0)).Winner ?? "-");
+        Assert.Equal(
+            winner, ElectionRule.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), 0)).Winner ?? "-");
     }
 
     [Fact]
     public void A_primary_that_crashed_is_recovered_or_handed_over_at_the_first_look() =>
-        Assert.Equal(NodeAction.Recover, NodeRule.Decide(new NodeSituation("p", new PostgresStatus { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 1 })
-        {
-            Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true,
-        }));
+        Assert.Equal(
+            NodeAction.Recover,
+            NodeRule.Decide(new NodeSituation("p", new PostgresStatus { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 1 })
+            {
+                Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true,
+            }));
 
     [Fact]
     public void A_primary_that_is_not_healthy_or_outdated_stops_taking_writes()
     {
-        var primary = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true, PublishedNode = "p" };
+        var primary = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 })
+        {
+            Leader = new LeaderRecord("p", 1, "t"),
+            LastLeader = Last,
+            HoldsLease = true,
+            PublishedNode = "p"
+        };
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(primary));
         Assert.Equal(NodeAction.StepAside, NodeRule.Decide(primary with { Unfit = "it hangs" }));
@@ -183,19 +213,23 @@ public sealed class ElectionCasesTests
     {
         var nodes = new[] { Node("g1=5") with { Barred = "is marked no_failover" }, Node("g2=4") };
 
-        Assert.Equal("g2", ElectionRule.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
-        Assert.Null(ElectionRule.Decide(new ElectionSituation(nodes[..1], Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
+        Assert.Equal(
+            "g2", ElectionRule.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
+        Assert.Null(
+            ElectionRule.Decide(new ElectionSituation(nodes[..1], Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
     }
 
     private static readonly LastLeader Last = new("p", 1, "t");
 
-    private static NodeSituation Standby() => new("g1", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Timeline = 1 });
+    private static NodeSituation Standby() =>
+        new("g1", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Timeline = 1 });
 
-    private static ElectionVerdict Decide(string nodes, string synchronous, LastLeader? last = null) => ElectionRule.Decide(new ElectionSituation(
-        [.. nodes.Split(' ').Select(Node)],
-        last ?? Last,
-        SynchronousPolicyRecord.Parse((last ?? Last).Node, 1, synchronous),
-        long.MaxValue));
+    private static ElectionVerdict Decide(string nodes, string synchronous, LastLeader? last = null) =>
+        ElectionRule.Decide(new ElectionSituation(
+            [.. nodes.Split(' ').Select(Node)],
+            last ?? Last,
+            SynchronousPolicyRecord.Parse((last ?? Last).Node, 1, synchronous),
+            long.MaxValue));
 
     private static ElectionNode Node(string text)
     {

@@ -19,7 +19,11 @@ public sealed class ElectionDelayTests
         {
             State = NodeState.Running,
             Role = NodeRole.Primary,
-            Standbys = [.. standbys.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(s => s.Split(':')).Select(s => new ReplicationPeer(s[0], "streaming", Enum.Parse<SyncState>(s[1]), null, null, null))],
+            Standbys =
+            [
+                .. standbys.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(s => s.Split(':'))
+                    .Select(s => new ReplicationPeer(s[0], "streaming", Enum.Parse<SyncState>(s[1]), null, null, null))
+            ],
         }));
 
     [Fact]

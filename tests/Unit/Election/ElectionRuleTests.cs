@@ -45,7 +45,9 @@ public sealed class ElectionRuleTests
         var situation = Situation("pg02@1/900 pg03@1/900 pg04@1/900", "");
 
         Assert.Equal(["pg04", "pg02", "pg03"], Ranked(Change(situation, "pg04", n => n with { Weight = 1 })));
-        Assert.Equal(["pg03", "pg04", "pg02"], Ranked(Change(Change(situation, "pg02", n => n with { FailureDomain = "a" }), "pg01", n => n with { FailureDomain = "a" })));
+        Assert.Equal(
+            ["pg03", "pg04", "pg02"],
+            Ranked(Change(Change(situation, "pg02", n => n with { FailureDomain = "a" }), "pg01", n => n with { FailureDomain = "a" })));
         Assert.Equal(["pg02", "pg03", "pg04"], Ranked(situation));
     }
 
@@ -77,7 +79,9 @@ public sealed class ElectionRuleTests
         var situation = Situation("pg02@1/900 pg03@1/100 pg04@1/100", "");
         situation = Change(situation, "pg02", n => n with { Vote = n.Vote! with { SystemIdentifier = "other" } });
 
-        Assert.Contains("another cluster", ElectionRule.Decide(situation).Candidates.Single(c => c.Node == "pg02").Reasons[0], StringComparison.Ordinal);
+        Assert.Contains(
+            "another cluster", ElectionRule.Decide(situation).Candidates.Single(c => c.Node == "pg02").Reasons[0],
+            StringComparison.Ordinal);
     }
 
     [Fact]
@@ -99,7 +103,8 @@ public sealed class ElectionRuleTests
 
     [Fact]
     public void A_leader_that_gave_the_leadership_back_had_stopped_guarded_or_not() =>
-        Assert.Equal("pg02", ElectionRule.Decide(Situation("pg02@1/900", "") with { LastLeader = Lost with { Unguarded = true, Left = "PostgreSQL was stopped" } }).Winner);
+        Assert.Equal("pg02", ElectionRule.Decide(
+            Situation("pg02@1/900", "") with { LastLeader = Lost with { Unguarded = true, Left = "PostgreSQL was stopped" } }).Winner);
 
     [Fact]
     public void A_leader_that_never_said_how_it_ran_vouches_for_nothing() =>
@@ -107,7 +112,8 @@ public sealed class ElectionRuleTests
 
     [Fact]
     public void A_policy_of_another_leader_vouches_for_nothing() =>
-        Assert.Null(ElectionRule.Decide(Situation("pg02@1/900 pg03@1/900", "FIRST 1 (pg02, pg03)") with { LastLeader = Lost with { Node = "pg02" } }).Winner);
+        Assert.Null(ElectionRule.Decide(
+            Situation("pg02@1/900 pg03@1/900", "FIRST 1 (pg02, pg03)") with { LastLeader = Lost with { Node = "pg02" } }).Winner);
 
     [Fact]
     public void A_leader_that_never_came_to_be_promoted_may_be_elected_again()
@@ -116,7 +122,8 @@ public sealed class ElectionRuleTests
         var situation = Situation("pg02@1/900 pg03@1/900", "") with
         {
             LastLeader = new LastLeader("pg02", 2, "t"),
-            Synchronous = SynchronousPolicyRecord.Parse("pg02", 2, "FIRST 1 (pg01, pg03)") with { Previous = SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg02, pg03)") },
+            Synchronous = SynchronousPolicyRecord.Parse(
+                "pg02", 2, "FIRST 1 (pg01, pg03)") with { Previous = SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg02, pg03)") },
         };
 
         Assert.Equal("pg02", ElectionRule.Decide(situation).Winner);
@@ -213,7 +220,8 @@ public sealed class ElectionRuleTests
 
             // The furthest position that W of them have reached is what may have been acknowledged.
             var acknowledged = c.Received.OrderDescending().ElementAt(c.W - 1);
-            var votes = string.Join(' ', names.Select((s, i) => c.Silent[i] ? $"{s}-" : string.Create(CultureInfo.InvariantCulture, $"{s}@1/{c.Received[i]}")));
+            var votes = string.Join(
+                ' ', names.Select((s, i) => c.Silent[i] ? $"{s}-" : string.Create(CultureInfo.InvariantCulture, $"{s}@1/{c.Received[i]}")));
             var winner = ElectionRule.Decide(Situation(votes, $"ANY {c.W} ({string.Join(", ", names)})")).Winner;
             return winner is null || c.Received[Array.IndexOf(names, winner)] >= acknowledged;
         }).Verify();
@@ -234,7 +242,8 @@ public sealed class ElectionRuleTests
         }).Verify();
     }
 
-    private static string[] Ranked(ElectionSituation situation) => [.. ElectionRule.Decide(situation).Candidates.Where(c => c.Eligible).Select(c => c.Node)];
+    private static string[] Ranked(ElectionSituation situation) =>
+        [.. ElectionRule.Decide(situation).Candidates.Where(c => c.Eligible).Select(c => c.Node)];
 
     private static ElectionSituation Change(ElectionSituation situation, string node, Func<ElectionNode, ElectionNode> change) =>
         situation with { Nodes = [.. situation.Nodes.Select(n => n.Name == node ? change(n) : n)] };

@@ -119,7 +119,9 @@ public sealed class EtcdRulesTests
         var good = new Uri("http://127.0.0.1:2379");
         Assert.Equal("", Problem(new EtcdOptions { Endpoints = [good] }));
         Assert.DoesNotContain("geheim", new EtcdOptions { Endpoints = [good], Password = "geheim" }.ToString(), StringComparison.Ordinal);
-        Assert.Contains("plain http", Problem(new EtcdOptions { Endpoints = [good], Tls = new GrpcTlsOptions("ca", null, null) }), StringComparison.Ordinal);
+        Assert.Contains(
+            "plain http", Problem(new EtcdOptions { Endpoints = [good], Tls = new GrpcTlsOptions("ca", null, null) }),
+            StringComparison.Ordinal);
         Assert.Contains("password", Problem(new EtcdOptions { Endpoints = [good], User = "u" }), StringComparison.Ordinal);
 
         static string Problem(EtcdOptions options)

@@ -14,11 +14,13 @@ public sealed class NewerFormatTests
     {
         var status = new PostgresStatus
         {
-            State = NodeState.Running, Role = NodeRole.Primary, Timeline = 7, Standbys = [new("pg02", "streaming", SyncState.Quorum, null, null, null)],
+            State = NodeState.Running, Role = NodeRole.Primary, Timeline = 7,
+            Standbys = [new("pg02", "streaming", SyncState.Quorum, null, null, null)],
         };
         var json = new NodeReport("pg01", status, "9", DateTimeOffset.UnixEpoch).ToJson().Insert(1, """ "site":{"name":"b"}, """);
         var newer = json.Replace("\"Running\"", "\"Restoring\"", StringComparison.Ordinal)
-            .Replace("\"Primary\"", "\"StandbyLeader\"", StringComparison.Ordinal).Replace("\"Quorum\"", "\"Remote\"", StringComparison.Ordinal);
+            .Replace("\"Primary\"", "\"StandbyLeader\"", StringComparison.Ordinal)
+            .Replace("\"Quorum\"", "\"Remote\"", StringComparison.Ordinal);
 
         Assert.Equal((NodeState.Running, NodeRole.Primary, SyncState.Quorum, 7), Read(json));
         Assert.Equal((NodeState.Unknown, NodeRole.Unknown, SyncState.None, 7), Read(newer));
@@ -84,7 +86,8 @@ public sealed class NewerFormatTests
 
     [Fact]
     public void A_node_whose_suspension_cannot_be_read_is_out_of_service() =>
-        Assert.Equal(["pg02"], State(new StoreEntry(StoreKeys.SuspendedNodes + "pg02", """{"until":"reboot"}""", 1, 1, 1)).SuspendedNodes.Keys);
+        Assert.Equal(
+            ["pg02"], State(new StoreEntry(StoreKeys.SuspendedNodes + "pg02", """{"until":"reboot"}""", 1, 1, 1)).SuspendedNodes.Keys);
 
     [Fact]
     public void A_change_of_a_member_keeps_the_settings_of_a_newer_version()

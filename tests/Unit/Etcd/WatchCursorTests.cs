@@ -58,7 +58,9 @@ public sealed class WatchCursorTests
     public void A_compaction_is_a_gap_and_the_watch_goes_on_behind_it()
     {
         var cursor = New(10);
-        Assert.Equal([new StoreEvent.Gap(40)], cursor.Accept(new WatchResponse { Header = new() { Revision = 50 }, Canceled = true, CompactRevision = 40 }));
+        Assert.Equal(
+            [new StoreEvent.Gap(40)],
+            cursor.Accept(new WatchResponse { Header = new() { Revision = 50 }, Canceled = true, CompactRevision = 40 }));
         Assert.Equal(41, cursor.Next);
         cursor.Resume();
 
@@ -95,7 +97,8 @@ public sealed class WatchCursorTests
         Type = Event.Types.EventType.Put,
         Kv = new KeyValue
         {
-            Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value), CreateRevision = revision, ModRevision = revision, Version = 1,
+            Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value), CreateRevision = revision, ModRevision = revision,
+            Version = 1,
         },
     };
 

@@ -7,7 +7,8 @@ namespace PgCluster.Tests.Unit.Events;
 
 public sealed class ClusterEventTranslatorTests
 {
-    private const string Suspension = """{"cluster":"c","owner":"me@here","why":"disks","since":"2026-01-01T00:00:00Z","until":"2026-01-01T01:00:00Z"}""";
+    private const string Suspension =
+        """{"cluster":"c","owner":"me@here","why":"disks","since":"2026-01-01T00:00:00Z","until":"2026-01-01T01:00:00Z"}""";
 
     private static readonly DateTimeOffset Origin = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
@@ -19,7 +20,10 @@ public sealed class ClusterEventTranslatorTests
     public void It_begins_with_how_everything_stands()
     {
         var first = _translator.Begin(
-            Range(9, (StoreKeys.Leader, Leader("pg01", 1, "a")), (Primary, "h:5001"), (StoreKeys.Suspended, Suspension), (StoreKeys.History + "1", Report("1", "failover"))), At(0));
+            Range(
+                9, (StoreKeys.Leader, Leader("pg01", 1, "a")), (Primary, "h:5001"), (StoreKeys.Suspended, Suspension),
+                (StoreKeys.History + "1", Report("1", "failover"))),
+            At(0));
         Assert.Equal((ClusterEventKind.Current, "pg01", 9L), (first.Kind, first.Node, first.Revision));
         Assert.Equal("pg01 leads; the primary is pg01 (h:5001); suspended by me@here until 2026-01-01 01:00:00Z", first.Evidence);
     }
@@ -33,7 +37,9 @@ public sealed class ClusterEventTranslatorTests
 
         Assert.Empty(Delete(3, 15, StoreKeys.Leader));
         var back = Assert.Single(Put(3, 15, StoreKeys.LastLeader, new LastLeader("pg01", 1, "a", Left: "its server crashed").ToJson()));
-        Assert.Equal((ClusterEventKind.LeaderGivenBack, "pg01", "its server crashed", 5.0, 3L), (back.Kind, back.Node, back.Why, back.DurationSeconds, back.Revision));
+        Assert.Equal(
+            (ClusterEventKind.LeaderGivenBack, "pg01", "its server crashed", 5.0, 3L),
+            (back.Kind, back.Node, back.Why, back.DurationSeconds, back.Revision));
 
         taken = Assert.Single(Put(4, 15.5, StoreKeys.Leader, Leader("pg02", 2, "b")));
         Assert.Equal((ClusterEventKind.LeaderTaken, "pg02", 0.5), (taken.Kind, taken.Node, taken.DurationSeconds));
@@ -79,19 +85,24 @@ public sealed class ClusterEventTranslatorTests
     public void A_planned_failover_from_beginning_to_end()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a")), (Primary, "h:5001")), At(0));
-        var began = Assert.Single(Put(2, 1, StoreKeys.Operation, new OperationDecision("op", DecisionState.Running, "pg01", "pg02").ToJson()));
+        var began = Assert.Single(
+            Put(2, 1, StoreKeys.Operation, new OperationDecision("op", DecisionState.Running, "pg01", "pg02").ToJson()));
         Assert.Equal((ClusterEventKind.OperationBegan, "pg02", "op"), (began.Kind, began.Node, began.Operation));
         Assert.Empty(Put(3, 1.5, StoreKeys.Nodes + "pg01", "{}"));
         var yields = Assert.Single(Put(4, 2, StoreKeys.Leader, new LeaderRecord("pg01", 1, "a", "op").ToJson()));
         Assert.Equal((ClusterEventKind.LeaderYields, "pg01", "op"), (yields.Kind, yields.Node, yields.Operation));
         Assert.Equal(ClusterEventKind.LeaderTaken, Assert.Single(Put(5, 2.2, StoreKeys.Leader, Leader("pg02", 2, "b"))).Kind);
-        Assert.Equal(ClusterEventKind.OperationDecided, Assert.Single(Put(5, 2.2, StoreKeys.Operation, new OperationDecision("op", DecisionState.Promoted, "pg01", "pg02").ToJson())).Kind);
+        Assert.Equal(ClusterEventKind.OperationDecided, Assert.Single(
+            Put(5, 2.2, StoreKeys.Operation, new OperationDecision("op", DecisionState.Promoted, "pg01", "pg02").ToJson())).Kind);
         Assert.Empty(Put(6, 2.3, StoreKeys.Operation, new OperationDecision("op", DecisionState.Promoted, "pg01", "pg02", 2).ToJson()));
         var published = Assert.Single(Put(7, 2.4, Primary, "h:5002"));
-        Assert.Equal((ClusterEventKind.PrimaryPublished, "pg02", "the primary is pg02 (h:5002), before it was pg01 (h:5001)"), (published.Kind, published.Node, published.Evidence));
+        Assert.Equal(
+            (ClusterEventKind.PrimaryPublished, "pg02", "the primary is pg02 (h:5002), before it was pg01 (h:5001)"),
+            (published.Kind, published.Node, published.Evidence));
         var ended = Assert.Single(Put(8, 3, StoreKeys.History + "op", Report("op", "failover")));
         Assert.Equal(
-            (ClusterEventKind.OperationEnded, "pg02", "op", OperationOutcome.Succeeded, "me@here", "a try", 2.0, "failover: Succeeded, pg01 to pg02"),
+            (ClusterEventKind.OperationEnded, "pg02", "op", OperationOutcome.Succeeded, "me@here", "a try", 2.0,
+                "failover: Succeeded, pg01 to pg02"),
             (ended.Kind, ended.Node, ended.Operation, ended.Outcome, ended.Actor, ended.Why, ended.DurationSeconds, ended.Evidence));
     }
 
@@ -101,9 +112,11 @@ public sealed class ClusterEventTranslatorTests
         _translator.Begin(Range(1), At(0));
         Assert.Equal(
             [ClusterEventKind.OperationBegan, ClusterEventKind.OperationDecided],
-            Put(2, 1, StoreKeys.Operation, new OperationDecision("t", DecisionState.Promoted, "pg01", "pg02").ToJson()).Select(e => e.Kind));
+            Put(2, 1, StoreKeys.Operation, new OperationDecision("t", DecisionState.Promoted, "pg01", "pg02").ToJson())
+                .Select(e => e.Kind));
         Put(3, 2, StoreKeys.Operation, new OperationDecision("u", DecisionState.Running, "pg02", "pg01").ToJson());
-        var off = Assert.Single(Put(4, 3, StoreKeys.Operation, new OperationDecision("u", DecisionState.Abandoned, "pg02", "pg01").ToJson()));
+        var off = Assert.Single(
+            Put(4, 3, StoreKeys.Operation, new OperationDecision("u", DecisionState.Abandoned, "pg02", "pg01").ToJson()));
         Assert.Equal(("pg02", "called off: pg02 stays the primary"), (off.Node, off.Evidence));
     }
 
@@ -115,9 +128,13 @@ public sealed class ClusterEventTranslatorTests
         _translator.Begin(Range(1), At(0));
         var began = Assert.Single(Put(2, 0, StoreKeys.Suspended, Suspension));
         Assert.Equal((ClusterEventKind.SuspensionBegan, "me@here", "disks"), (began.Kind, began.Actor, began.Why));
-        Assert.StartsWith("changed: ", Assert.Single(Put(3, 1, StoreKeys.Suspended, Suspension.Replace("disks", "fans", StringComparison.Ordinal))).Evidence, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "changed: ",
+            Assert.Single(Put(3, 1, StoreKeys.Suspended, Suspension.Replace("disks", "fans", StringComparison.Ordinal))).Evidence,
+            StringComparison.Ordinal);
         var ended = Assert.Single(Delete(4, after, StoreKeys.Suspended));
-        Assert.Equal((ClusterEventKind.SuspensionEnded, "fans", after, evidence), (ended.Kind, ended.Why, ended.DurationSeconds, ended.Evidence));
+        Assert.Equal(
+            (ClusterEventKind.SuspensionEnded, "fans", after, evidence), (ended.Kind, ended.Why, ended.DurationSeconds, ended.Evidence));
     }
 
     [Fact]
@@ -127,26 +144,34 @@ public sealed class ClusterEventTranslatorTests
         Assert.Empty(_translator.Look(View(HealthState.Healthy, HealthState.Unknown), At(1)));
         Assert.Empty(_translator.Look(View(HealthState.Healthy, HealthState.Unknown), At(2)));
         var changed = Assert.Single(_translator.Look(View(HealthState.Unhealthy, HealthState.Unknown), At(3)));
-        Assert.Equal((ClusterEventKind.HealthChanged, "pg01", HealthState.Unhealthy, 5L), (changed.Kind, changed.Node, changed.Health, changed.Revision));
+        Assert.Equal(
+            (ClusterEventKind.HealthChanged, "pg01", HealthState.Unhealthy, 5L),
+            (changed.Kind, changed.Node, changed.Health, changed.Revision));
         Assert.StartsWith("was Healthy; pg01 is Unhealthy", changed.Evidence, StringComparison.Ordinal);
     }
 
     [Fact]
     public void After_a_gap_comes_what_differs()
     {
-        _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a")), (Primary, "h:5001"), (StoreKeys.Suspended, Suspension)), At(0));
+        _translator.Begin(
+            Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a")), (Primary, "h:5001"), (StoreKeys.Suspended, Suspension)), At(0));
         var gap = Assert.Single(_translator.Take(new StoreEvent.Gap(20), At(5)));
         Assert.Equal((ClusterEventKind.Gap, 20L), (gap.Kind, gap.Revision));
         var events = _translator.Resume(
             new StoreRange(
                 [
-                    Entry(StoreKeys.History + "op", Report("op", "takeover"), 16), Entry(StoreKeys.LastLeader, new LastLeader("pg02", 2, "b").ToJson(), 15), Entry(StoreKeys.Leader, Leader("pg02", 2, "b"), 15),
+                    Entry(StoreKeys.History + "op", Report("op", "takeover"), 16),
+                    Entry(StoreKeys.LastLeader, new LastLeader("pg02", 2, "b").ToJson(), 15),
+                    Entry(StoreKeys.Leader, Leader("pg02", 2, "b"), 15),
                     Entry(Primary, "h:5002", 17),
                 ],
                 25),
             At(6));
         Assert.Equal(
-            [ClusterEventKind.SuspensionEnded, ClusterEventKind.LeaderTaken, ClusterEventKind.OperationEnded, ClusterEventKind.PrimaryPublished],
+            [
+                ClusterEventKind.SuspensionEnded, ClusterEventKind.LeaderTaken, ClusterEventKind.OperationEnded,
+                ClusterEventKind.PrimaryPublished
+            ],
             events.Select(e => e.Kind));
 
         // What the watch still had to deliver is known, and the suspension does not come back.
@@ -159,7 +184,8 @@ public sealed class ClusterEventTranslatorTests
     public void A_leader_that_is_gone_after_a_gap_is_told_with_its_reason()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
-        var back = Assert.Single(_translator.Resume(new StoreRange([Entry(StoreKeys.LastLeader, new LastLeader("pg01", 1, "a", Left: "asked to").ToJson(), 8)], 9), At(1)));
+        var back = Assert.Single(_translator.Resume(
+            new StoreRange([Entry(StoreKeys.LastLeader, new LastLeader("pg01", 1, "a", Left: "asked to").ToJson(), 8)], 9), At(1)));
         Assert.Equal((ClusterEventKind.LeaderGivenBack, "asked to"), (back.Kind, back.Why));
     }
 
@@ -183,10 +209,14 @@ public sealed class ClusterEventTranslatorTests
     {
         _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(null))), At(0));
         var paused = Assert.Single(Put(2, 1, StoreKeys.Poolers + "app", Pooler(Pause("a", 1))));
-        Assert.Equal((ClusterEventKind.PoolerPaused, "app", "pg01", "me@here", (double?)null), (paused.Kind, paused.Pooler, paused.Node, paused.Actor, paused.DurationSeconds));
+        Assert.Equal(
+            (ClusterEventKind.PoolerPaused, "app", "pg01", "me@here", (double?)null),
+            (paused.Kind, paused.Pooler, paused.Node, paused.Actor, paused.DurationSeconds));
         Assert.Empty(Put(3, 1.5, StoreKeys.Poolers + "app", Pooler(Pause("a", 1))));
         var resumed = Assert.Single(Put(4, 2, StoreKeys.Poolers + "app", Pooler(Pause("a", 1, 1.25))));
-        Assert.Equal((ClusterEventKind.PoolerResumed, "app", "asked for", 0.25), (resumed.Kind, resumed.Pooler, resumed.Why, resumed.DurationSeconds));
+        Assert.Equal(
+            (ClusterEventKind.PoolerResumed, "app", "asked for", 0.25),
+            (resumed.Kind, resumed.Pooler, resumed.Why, resumed.DurationSeconds));
         Assert.Empty(Put(5, 3, StoreKeys.Poolers + "app", Pooler(Pause("a", 1, 1.25))));
     }
 
@@ -200,13 +230,16 @@ public sealed class ClusterEventTranslatorTests
 
         // The same operation may pause again.
         Assert.Equal([ClusterEventKind.PoolerPaused], Put(3, 9, StoreKeys.Poolers + "app", Pooler(Pause("b", 9))).Select(e => e.Kind));
-        Assert.Equal([ClusterEventKind.PoolerResumed, ClusterEventKind.PoolerPaused], Put(4, 9, StoreKeys.Poolers + "app", Pooler(null)).Concat(Put(5, 9, StoreKeys.Poolers + "app", Pooler(Pause("c", 9)))).Select(e => e.Kind));
+        Assert.Equal([ClusterEventKind.PoolerResumed, ClusterEventKind.PoolerPaused], Put(4, 9, StoreKeys.Poolers + "app", Pooler(null))
+            .Concat(Put(5, 9, StoreKeys.Poolers + "app", Pooler(Pause("c", 9)))).Select(e => e.Kind));
     }
 
     [Fact]
     public void It_begins_with_who_waits_and_goes_on_from_there()
     {
-        Assert.Contains("paused: app", _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(Pause("a", 1)))), At(0)).Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "paused: app", _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(Pause("a", 1)))), At(0)).Evidence,
+            StringComparison.Ordinal);
         Assert.Empty(Delete(2, 1, StoreKeys.Poolers + "app"));
         Assert.Equal([ClusterEventKind.PoolerResumed], Put(3, 2, StoreKeys.Poolers + "app", Pooler(Pause("a", 1, 2))).Select(e => e.Kind));
         Assert.Empty(Put(4, 3, StoreKeys.Poolers + "app", "nonsense"));
@@ -230,13 +263,23 @@ public sealed class ClusterEventTranslatorTests
         PoolerRegistration.ToJson(new PoolerInfo { Cluster = "c", Name = "app", Host = "h", Port = 6432, Node = "pg01", LastPause = last });
 
     private static PoolerPause Pause(string id, double since, double? until = null) =>
-        new() { Id = id, Holder = "me@here", Since = At(since), Until = until is { } end ? At(end) : null, EndedBy = until is null ? "" : "asked for" };
+        new()
+        {
+            Id = id,
+            Holder = "me@here",
+            Since = At(since),
+            Until = until is { } end ? At(end) : null,
+            EndedBy = until is null ? "" : "asked for"
+        };
 
-    private IReadOnlyList<ClusterEvent> Put(long revision, double at, string key, string value) => _translator.Take(new StoreEvent.Put(Entry(key, value, revision)), At(at));
+    private IReadOnlyList<ClusterEvent> Put(long revision, double at, string key, string value) =>
+        _translator.Take(new StoreEvent.Put(Entry(key, value, revision)), At(at));
 
-    private IReadOnlyList<ClusterEvent> Delete(long revision, double at, string key) => _translator.Take(new StoreEvent.Delete(key, revision), At(at));
+    private IReadOnlyList<ClusterEvent> Delete(long revision, double at, string key) =>
+        _translator.Take(new StoreEvent.Delete(key, revision), At(at));
 
-    private static StoreRange Range(long revision, params (string Key, string Value)[] entries) => new([.. entries.Select(e => Entry(e.Key, e.Value, 1))], revision);
+    private static StoreRange Range(long revision, params (string Key, string Value)[] entries) =>
+        new([.. entries.Select(e => Entry(e.Key, e.Value, 1))], revision);
 
     private static StoreEntry Entry(string key, string value, long revision) => new(key, value, 1, revision, 1);
 
@@ -244,7 +287,8 @@ public sealed class ClusterEventTranslatorTests
 
     private static string Report(string id, string kind) => OperationHistory.ToJson(new OperationReport
     {
-        Id = id, Kind = kind, Cluster = "c", Outcome = OperationOutcome.Succeeded, OldPrimary = "pg01", NewPrimary = "pg02", Actor = "me@here", Why = "a try",
+        Id = id, Kind = kind, Cluster = "c", Outcome = OperationOutcome.Succeeded, OldPrimary = "pg01", NewPrimary = "pg02",
+        Actor = "me@here", Why = "a try",
         StartedAt = Origin, DurationSeconds = 2, Steps = [],
     });
 
@@ -253,5 +297,6 @@ public sealed class ClusterEventTranslatorTests
 
     private static DateTimeOffset At(double seconds) => Origin.AddSeconds(seconds);
 
-    private static NodeConfig Node(string name, int port) => new() { Name = name, Host = "h", Port = port, Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
+    private static NodeConfig Node(string name, int port) =>
+        new() { Name = name, Host = "h", Port = port, Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
 }

@@ -17,18 +17,21 @@ public sealed class ClusterWatchTests
         var config = new ClusterConfig { Name = "c" };
         store.WatchAsync("", true, 10, Arg.Any<CancellationToken>()).Returns(new FakeWatch(events));
         store.ListAsync("", Arg.Any<CancellationToken>()).Returns(new StoreRange([], 9));
-        await using var seen = new ClusterWatch(store, config, time).ReadAsync(TestContext.Current.CancellationToken).GetAsyncEnumerator(TestContext.Current.CancellationToken);
+        await using var seen = new ClusterWatch(store, config, time).ReadAsync(TestContext.Current.CancellationToken)
+            .GetAsyncEnumerator(TestContext.Current.CancellationToken);
         Assert.True(await seen.MoveNextAsync());
         Assert.Equal(ClusterEventKind.Current, seen.Current.Kind);
 
-        store.ListAsync("", Arg.Any<CancellationToken>()).Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
+        store.ListAsync("", Arg.Any<CancellationToken>())
+            .Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
         events.Writer.TryWrite(new StoreEvent.Gap(20));
         Assert.True(await seen.MoveNextAsync());
         Assert.Equal(ClusterEventKind.Gap, seen.Current.Kind);
 
         var next = seen.MoveNextAsync().AsTask();
         await time.WhenTimerAsync(config.Health.Interval);
-        store.ListAsync("", Arg.Any<CancellationToken>()).Returns(new StoreRange([new StoreEntry(config.Etcd.PrimaryKey, "h:1", 15, 15, 1)], 21));
+        store.ListAsync("", Arg.Any<CancellationToken>())
+            .Returns(new StoreRange([new StoreEntry(config.Etcd.PrimaryKey, "h:1", 15, 15, 1)], 21));
         time.Advance(config.Health.Interval);
         Assert.True(await next);
         Assert.Equal((ClusterEventKind.PrimaryPublished, "the primary is h:1"), (seen.Current.Kind, seen.Current.Evidence));

@@ -17,7 +17,8 @@ public sealed class FailoverPlanTests
         Assert.Null(plan.Refusal);
         Assert.Equal(("pg01", "pg02", false), (plan.From, plan.To, plan.Forced));
         Assert.Equal(
-            ["lock", "recheck", "cascade", "checkpoint", "pause", "stop", "prove", "promote", "repoint", "resume", "publish", "follow"], plan.Steps.Select(s => s.Name));
+            ["lock", "recheck", "cascade", "checkpoint", "pause", "stop", "prove", "promote", "repoint", "resume", "publish", "follow"],
+            plan.Steps.Select(s => s.Name));
         Assert.Equal(["promote"], plan.Steps.Where(s => s.PointOfNoReturn).Select(s => s.Name));
         Assert.Equal("app,pg01", plan.Steps.Single(s => s.Name == "pause").Node);
         Assert.Equal("pg01,pg03", plan.Steps.Single(s => s.Name == "follow").Node);
@@ -50,18 +51,43 @@ public sealed class FailoverPlanTests
     public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, Reason, string>
     {
         { "no quorum", v => v with { Store = v.Store with { HasQuorum = false } }, Reason.NoQuorum, "StoreQuorum" },
-        { "lock held", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("ann@db", "failover to pg03")) }, Reason.LockHeld, "ann@db for failover to pg03" },
+        {
+            "lock held", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("ann@db", "failover to pg03")) }, Reason.LockHeld,
+            "ann@db for failover to pg03"
+        },
         { "two primaries", v => With(v, "pg02", n => n with { Role = NodeRole.Primary }), Reason.SplitBrain, "pg01 and pg02" },
-        { "key names another", v => v with { PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5502", 1, 1, 1) }, Reason.PreflightFailed, "etcd names 127.0.0.1:5502" },
+        {
+            "key names another", v => v with { PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5502", 1, 1, 1) },
+            Reason.PreflightFailed, "etcd names 127.0.0.1:5502"
+        },
         { "an agent is silent", v => Silent(v, "pg03"), Reason.AgentUnreachable, "pg03" },
-        { "nobody is synchronous", v => With(With(v, "pg02", n => n with { SyncState = SyncState.Async }), "pg03", n => n with { SyncState = SyncState.Async }), Reason.NoEligibleCandidate, "no standby is synchronous" },
+        {
+            "nobody is synchronous",
+            v => With(With(v, "pg02", n => n with { SyncState = SyncState.Async }), "pg03", n => n with { SyncState = SyncState.Async }),
+            Reason.NoEligibleCandidate, "no standby is synchronous"
+        },
         { "archiver behind", v => Server(v, "pg01", s => s with { ArchiveBacklog = 17 }), Reason.PreflightFailed, "17 WAL segments" },
-        { "archiver failing", v => Server(v, "pg01", s => s with { ArchiverFailing = true }), Reason.PreflightFailed, "whose last run failed" },
-        { "logical slot", v => Server(v, "pg01", s => s with { Slots = [new ReplicationSlot("sub1", true, true, false)] }), Reason.PreflightFailed, "sub1" },
-        { "target sorts otherwise", v => Server(v, "pg02", s => s with { OtherCollations = ["shop"] }), Reason.TargetNotEligible, "pg02 sorts text otherwise than the one that shop was built on" },
-        { "pooler silent", v => Pooler(v, "app", p => p with { State = PoolerState.Unreachable, Evidence = "refused" }), Reason.PoolerUnreachable, "app" },
+        {
+            "archiver failing", v => Server(v, "pg01", s => s with { ArchiverFailing = true }), Reason.PreflightFailed,
+            "whose last run failed"
+        },
+        {
+            "logical slot", v => Server(v, "pg01", s => s with { Slots = [new ReplicationSlot("sub1", true, true, false)] }),
+            Reason.PreflightFailed, "sub1"
+        },
+        {
+            "target sorts otherwise", v => Server(v, "pg02", s => s with { OtherCollations = ["shop"] }), Reason.TargetNotEligible,
+            "pg02 sorts text otherwise than the one that shop was built on"
+        },
+        {
+            "pooler silent", v => Pooler(v, "app", p => p with { State = PoolerState.Unreachable, Evidence = "refused" }),
+            Reason.PoolerUnreachable, "app"
+        },
         { "pooler paused", v => Pooler(v, "app", p => p with { State = PoolerState.Paused }), Reason.PreflightFailed, "app is Paused" },
-        { "pooler elsewhere", v => Pooler(v, "app", p => p with { PointsTo = "127.0.0.1:5502" }), Reason.PreflightFailed, "app leads to 127.0.0.1:5502" },
+        {
+            "pooler elsewhere", v => Pooler(v, "app", p => p with { PointsTo = "127.0.0.1:5502" }), Reason.PreflightFailed,
+            "app leads to 127.0.0.1:5502"
+        },
         { "no proxy", v => v with { Poolers = [.. v.Poolers.Select(p => p with { Proxy = null })] }, Reason.PoolerUnreachable, "no proxy" },
     };
 
@@ -80,7 +106,21 @@ public sealed class FailoverPlanTests
     [Fact]
     public void Blockers_are_named_and_the_policy_decides()
     {
-        var view = Sound() with { Blockers = [new PauseBlocker { Node = "pg01", Pid = 4711, User = "ann", Database = "app", State = "idle in transaction", AgeSeconds = 12.5 }] };
+        var view = Sound() with
+        {
+            Blockers =
+            [
+                new PauseBlocker
+                {
+                    Node = "pg01",
+                    Pid = 4711,
+                    User = "ann",
+                    Database = "app",
+                    State = "idle in transaction",
+                    AgeSeconds = 12.5
+                }
+            ]
+        };
 
         Assert.Null(Assess(view).Refusal);
         Assert.Null(Assess(view, new FailoverRequest { BlockerPolicy = BlockerPolicy.Terminate }).Refusal);
@@ -104,7 +144,10 @@ public sealed class FailoverPlanTests
     {
         { v => With(v, "pg02", n => n with { NoFailover = true }), "no_failover" },
         { v => With(v, "pg02", n => n with { Suspended = "suspended by ann@db: a new disk" }), "suspended by ann@db: a new disk" },
-        { v => v with { Nodes = [.. v.Nodes.Select(n => n.Name == "pg02" ? n with { CannotLead = "its guard does not start" } : n)] }, "its guard does not start" },
+        {
+            v => v with { Nodes = [.. v.Nodes.Select(n => n.Name == "pg02" ? n with { CannotLead = "its guard does not start" } : n)] },
+            "its guard does not start"
+        },
         { v => With(v, "pg02", n => n with { State = NodeState.NotStreaming, SyncState = SyncState.None }), "NotStreaming" },
         { v => With(v, "pg02", n => n with { Upstream = "pg03" }), "does not stream from the primary but from pg03" },
         { v => With(v, "pg02", n => n with { LagBytes = 17L << 20 }), "17825792 bytes to replay" },
@@ -166,7 +209,9 @@ public sealed class FailoverPlanTests
         Assert.Equal(Reason.DataLossNotAllowed, Assess(view, new FailoverRequest { Force = true }).Refusal!.Reason);
         Assert.Null(Assess(view, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal);
         Assert.Equal(Reason.ForceRequired, Assess(view, new FailoverRequest { AllowDataLoss = true }).Refusal!.Reason);
-        Assert.Equal(Reason.DataLossNotAllowed, Assess(PrimaryGone() with { Synchronous = null }, new FailoverRequest { Force = true }).Refusal!.Reason);
+        Assert.Equal(
+            Reason.DataLossNotAllowed,
+            Assess(PrimaryGone() with { Synchronous = null }, new FailoverRequest { Force = true }).Refusal!.Reason);
     }
 
     [Theory]
@@ -176,16 +221,20 @@ public sealed class FailoverPlanTests
     [InlineData(101, true, Reason.DataLossNotAllowed)]
     // What it has received is not known.
     [InlineData(99, false, Reason.DataLossNotAllowed)]
-    public void A_standby_that_may_not_take_over_vouches_only_when_it_runs_and_has_no_more_than_the_target(int received, bool runs, Reason? refusal)
+    public void A_standby_that_may_not_take_over_vouches_only_when_it_runs_and_has_no_more_than_the_target(
+        int received, bool runs, Reason? refusal)
     {
-        var view = Server(Server(PrimaryGone(), "pg02", s => s with { Lsn = new Lsn(100) }), "pg03", s => s with { Lsn = new Lsn((ulong)received) });
+        var view = Server(
+            Server(PrimaryGone(), "pg02", s => s with { Lsn = new Lsn(100) }), "pg03", s => s with { Lsn = new Lsn((ulong)received) });
         view = With(view, "pg03", n => n with { NoFailover = true, State = runs ? NodeState.NotStreaming : NodeState.Stopped });
 
         var assessment = Assess(view, new FailoverRequest { Force = true });
 
         Assert.Equal("pg02", assessment.To);
         Assert.Equal(refusal, assessment.Refusal?.Reason);
-        Assert.Contains("2 of them have to answer and have no more than pg02, " + (refusal is null ? "2 do" : "1 do"), assessment.Checks.Single(c => c.Name == "EveryCommitVouchedFor").Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "2 of them have to answer and have no more than pg02, " + (refusal is null ? "2 do" : "1 do"),
+            assessment.Checks.Single(c => c.Name == "EveryCommitVouchedFor").Evidence, StringComparison.Ordinal);
         Assert.Null(Assess(view, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal);
     }
 
@@ -205,7 +254,10 @@ public sealed class FailoverPlanTests
     public void A_pooler_that_names_no_database_yet_leads_where_its_proxy_has_led_it(string? applied, bool passes)
     {
         var view = Pooler(Sound(), "app", p => p with { PointsTo = null });
-        view = view with { Poolers = [.. view.Poolers.Select(p => p.Name == "app" ? p with { Proxy = p.Proxy! with { Address = applied } } : p)] };
+        view = view with
+        {
+            Poolers = [.. view.Poolers.Select(p => p.Name == "app" ? p with { Proxy = p.Proxy! with { Address = applied } } : p)]
+        };
 
         Assert.Equal(passes, Assess(view).Refusal is null);
     }
@@ -213,7 +265,8 @@ public sealed class FailoverPlanTests
     [Fact]
     public void An_old_primary_that_still_answers_is_never_outvoted()
     {
-        var refusal = Assess(PrimaryGone() with { PublishedPrimaryAnswers = true }, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal;
+        var refusal = Assess(
+            PrimaryGone() with { PublishedPrimaryAnswers = true }, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal;
 
         Assert.Equal(Reason.OldPrimaryStillRunning, refusal!.Reason);
     }
@@ -238,7 +291,8 @@ public sealed class FailoverPlanTests
     [Fact]
     public void A_node_out_of_service_may_be_switched_off_with_its_pooler()
     {
-        var off = With(Silent(Sound(), "pg03"), "pg03", n => n with { Suspended = "handed over by agent of pg03: its agent was asked to stop" });
+        var off = With(
+            Silent(Sound(), "pg03"), "pg03", n => n with { Suspended = "handed over by agent of pg03: its agent was asked to stop" });
         off = Pooler(off, "app", p => p with { Node = "pg03", State = PoolerState.Unreachable, Evidence = "refused" });
 
         var (plan, refusal) = (Assess(off), Assess(off).Refusal);
@@ -249,7 +303,8 @@ public sealed class FailoverPlanTests
         Assert.Equal(
             ["the agent of pg03, handed over by agent of pg03: its agent was asked to stop, does not answer: connection refused",
                 "pooler app beside pg03, handed over by agent of pg03: its agent was asked to stop, does not answer: refused"],
-            plan.Checks.Where(c => c.Name is "AgentAnswers" or "PoolerAnswers").Select(c => c.Status == CheckStatus.Warning ? c.Evidence : ""));
+            plan.Checks.Where(c => c.Name is "AgentAnswers" or "PoolerAnswers")
+                .Select(c => c.Status == CheckStatus.Warning ? c.Evidence : ""));
 
         // A pooler that stands elsewhere may have clients.
         Assert.Equal(Reason.PoolerUnreachable, Assess(Pooler(off, "app", p => p with { Node = null })).Refusal!.Reason);
@@ -271,7 +326,11 @@ public sealed class FailoverPlanTests
     public void A_pooler_that_would_not_follow_is_named_before_anybody_is_paused(string? mistake, string? error)
     {
         var sound = Sound();
-        var view = sound with { Poolers = [.. sound.Poolers.Select(p => p.Name == "app" ? p with { Proxy = p.Proxy! with { Mistake = mistake, Error = error } } : p)] };
+        var view = sound with
+        {
+            Poolers =
+                [.. sound.Poolers.Select(p => p.Name == "app" ? p with { Proxy = p.Proxy! with { Mistake = mistake, Error = error } } : p)]
+        };
 
         var refusal = Assess(view).Refusal!;
 
@@ -288,23 +347,30 @@ public sealed class FailoverPlanTests
         Assert.Contains("pooler app cannot be paused: a client replicates", Assess(view).Refusal!.Message, StringComparison.Ordinal);
         var forced = Assess(view, new FailoverRequest { Force = true });
         Assert.Null(forced.Refusal);
-        Assert.Equal(("pg01", "app,pg01"), (forced.Steps.Single(s => s.Name == "pause").Node, forced.Steps.Single(s => s.Name == "repoint").Node));
+        Assert.Equal(
+            ("pg01", "app,pg01"), (forced.Steps.Single(s => s.Name == "pause").Node, forced.Steps.Single(s => s.Name == "repoint").Node));
     }
 
     [Fact]
     public void A_pooler_that_shuts_down_is_left_out_and_stops_nothing()
     {
-        var assessment = Assess(Pooler(Sound(), "app", p => p with { State = PoolerState.Unreachable, ShutsDown = true, Evidence = "it shuts down" }));
+        var assessment = Assess(
+            Pooler(Sound(), "app", p => p with { State = PoolerState.Unreachable, ShutsDown = true, Evidence = "it shuts down" }));
 
         Assert.Null(assessment.Refusal);
         Assert.All(assessment.Steps, s => Assert.DoesNotContain("app", s.Node, StringComparison.Ordinal));
-        Assert.Contains(assessment.Checks, c => c is { Status: CheckStatus.Warning } && c.Evidence.Contains("app is left out: it shuts down", StringComparison.Ordinal));
+        Assert.Contains(
+            assessment.Checks,
+            c => c is { Status: CheckStatus.Warning } && c.Evidence.Contains("app is left out: it shuts down", StringComparison.Ordinal));
     }
 
     [Fact]
     public void Under_the_callers_lock_its_own_pauses_are_left_to_it()
     {
-        var view = Pooler(Sound(), "pg01", p => p with { State = PoolerState.Paused }) with { Lock = new StoreLockState("/master/1", 1, new LockHolder("", "")) };
+        var view = Pooler(Sound(), "pg01", p => p with { State = PoolerState.Paused }) with
+        {
+            Lock = new StoreLockState("/master/1", 1, new LockHolder("", ""))
+        };
         var assessment = Assess(view, new FailoverRequest { HeldLockKey = "/master/1" });
 
         Assert.Null(assessment.Refusal);
@@ -323,10 +389,12 @@ public sealed class FailoverPlanTests
         var plan = Assess(view with { Redirect = redirect });
 
         Assert.Null(plan.Refusal);
-        Assert.Equal(["lock", "recheck", "cascade", "checkpoint", "stop", "prove", "promote", "publish", "follow"], plan.Steps.Select(s => s.Name));
+        Assert.Equal(
+            ["lock", "recheck", "cascade", "checkpoint", "stop", "prove", "promote", "publish", "follow"], plan.Steps.Select(s => s.Name));
         var check = Assert.Single(plan.Checks, c => c.Name == "ClientsElsewhere");
         Assert.Equal(CheckStatus.Warning, check.Status);
-        Assert.Contains($"{redirect.RunId} has moved the clients of orders to db.new:5432/orders", check.Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            $"{redirect.RunId} has moved the clients of orders to db.new:5432/orders", check.Evidence, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -349,7 +417,8 @@ public sealed class FailoverPlanTests
         NodeObservation Node(string name, int port, NodeRole role, SyncState sync) => new(
             new ClusterNode
             {
-                Cluster = "test", Name = name, Host = "127.0.0.1", Port = port, Role = role, SyncState = sync, State = NodeState.Running, Timeline = 1,
+                Cluster = "test", Name = name, Host = "127.0.0.1", Port = port, Role = role, SyncState = sync, State = NodeState.Running,
+                Timeline = 1,
                 Lsn = lsn.ToString(), LagBytes = role == NodeRole.Standby ? 0 : null, Upstream = role == NodeRole.Standby ? "pg01" : null,
             },
             new PostgresStatus
@@ -358,7 +427,16 @@ public sealed class FailoverPlanTests
                 SynchronousStandbyNames = role == NodeRole.Primary ? "FIRST 1 (pg02, pg03)" : "",
             });
         PoolerObservation Pooler(string name) => new(
-            new PoolerInfo { Cluster = "test", Name = name, Host = "127.0.0.1", Port = 6432, State = PoolerState.Active, PointsTo = "127.0.0.1:5501", PoolMode = "transaction" },
+            new PoolerInfo
+            {
+                Cluster = "test",
+                Name = name,
+                Host = "127.0.0.1",
+                Port = 6432,
+                State = PoolerState.Active,
+                PointsTo = "127.0.0.1:5501",
+                PoolMode = "transaction"
+            },
             new ProxyReport(name, 1, "127.0.0.1:5501", null, "0.1.0"), true);
         return new ClusterView
         {
@@ -367,7 +445,11 @@ public sealed class FailoverPlanTests
             Store = new StoreHealth(true, 10, [new StoreEndpointHealth("http://127.0.0.1:2379", true, true, "3.4", "")]),
             PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5501", 1, 1, 1),
             Synchronous = SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg02, pg03)"),
-            Nodes = [Node("pg01", 5501, NodeRole.Primary, SyncState.None), Node("pg02", 5502, NodeRole.Standby, SyncState.Sync), Node("pg03", 5503, NodeRole.Standby, SyncState.Potential)],
+            Nodes =
+            [
+                Node("pg01", 5501, NodeRole.Primary, SyncState.None), Node("pg02", 5502, NodeRole.Standby, SyncState.Sync),
+                Node("pg03", 5503, NodeRole.Standby, SyncState.Potential)
+            ],
             Poolers = [Pooler("app"), Pooler("pg01")],
         };
     }
@@ -377,7 +459,8 @@ public sealed class FailoverPlanTests
         var view = Silent(Sound(), "pg01");
         foreach (var name in (string[])["pg02", "pg03"])
         {
-            view = With(view, name, n => n with { State = NodeState.NotStreaming, SyncState = SyncState.None, Upstream = null, LagBytes = null });
+            view = With(
+                view, name, n => n with { State = NodeState.NotStreaming, SyncState = SyncState.None, Upstream = null, LagBytes = null });
         }
 
         return view;
@@ -386,7 +469,11 @@ public sealed class FailoverPlanTests
     private static ClusterView With(ClusterView view, string name, Func<ClusterNode, ClusterNode> change) => view with
     {
         Nodes = [.. view.Nodes.Select(n => n.Name == name
-            ? n with { Node = change(n.Node), Postgres = n.Postgres is null ? null : n.Postgres with { Role = change(n.Node).Role, State = change(n.Node).State } }
+            ? n with
+            {
+                Node = change(n.Node),
+                Postgres = n.Postgres is null ? null : n.Postgres with { Role = change(n.Node).Role, State = change(n.Node).State }
+            }
             : n)],
     };
 
@@ -398,7 +485,15 @@ public sealed class FailoverPlanTests
     private static ClusterView Silent(ClusterView view, string name) => view with
     {
         Nodes = [.. view.Nodes.Select(n => n.Name == name
-            ? new NodeObservation(n.Node with { Role = NodeRole.Unknown, State = NodeState.Unreachable, SyncState = SyncState.None, Evidence = "connection refused" }, null)
+            ? new NodeObservation(
+                n.Node with
+                {
+                    Role = NodeRole.Unknown,
+                    State = NodeState.Unreachable,
+                    SyncState = SyncState.None,
+                    Evidence = "connection refused"
+                },
+                null)
             : n)],
     };
 

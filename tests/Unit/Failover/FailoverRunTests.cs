@@ -21,7 +21,16 @@ public sealed class FailoverRunTests : IDisposable
     private ClusterConfig _config = new()
     {
         Name = "shop",
-        Nodes = [.. Enumerable.Range(1, 3).Select(i => new NodeConfig { Name = $"pg0{i}", Host = $"10.0.0.{i}", Agent = new HostPort($"10.0.0.{i}", 8080), Http = new HostPort($"10.0.0.{i}", 8432) })],
+        Nodes =
+        [
+            .. Enumerable.Range(1, 3).Select(i => new NodeConfig
+            {
+                Name = $"pg0{i}",
+                Host = $"10.0.0.{i}",
+                Agent = new HostPort($"10.0.0.{i}", 8080),
+                Http = new HostPort($"10.0.0.{i}", 8432)
+            })
+        ],
     };
 
     private long _revision;
@@ -35,7 +44,8 @@ public sealed class FailoverRunTests : IDisposable
         _store.GetHealthAsync(Token).ReturnsForAnyArgs(new StoreHealth(true, 10, []));
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs((StoreLockState?)null);
         _store.GetAsync(default!, Token).ReturnsForAnyArgs(c => _entries.GetValueOrDefault(c.ArgAt<string>(0)));
-        _store.ListAsync(default!, Token).ReturnsForAnyArgs(c => new StoreRange([.. _entries.Values.Where(e => e.Key.StartsWith(c.ArgAt<string>(0), StringComparison.Ordinal))], _revision));
+        _store.ListAsync(default!, Token).ReturnsForAnyArgs(c =>
+            new StoreRange([.. _entries.Values.Where(e => e.Key.StartsWith(c.ArgAt<string>(0), StringComparison.Ordinal))], _revision));
         _store.CommitAsync(default!, default!, Token).ReturnsForAnyArgs(c =>
         {
             foreach (var put in c.ArgAt<IReadOnlyList<StoreOperation>>(1).OfType<StoreOperation.Put>())
@@ -61,7 +71,15 @@ public sealed class FailoverRunTests : IDisposable
                 Decide(name);
                 return new Promotion(2, Address(name), _revision, 1, 1);
             });
-            _servers[name] = new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Timeline = 1, Lsn = new Lsn(100), ReplayLsn = new Lsn(100), UpstreamAddress = "10.0.0.1:5432" };
+            _servers[name] = new PostgresStatus
+            {
+                State = NodeState.Running,
+                Role = NodeRole.Standby,
+                Timeline = 1,
+                Lsn = new Lsn(100),
+                ReplayLsn = new Lsn(100),
+                UpstreamAddress = "10.0.0.1:5432"
+            };
         }
 
         _servers["pg01"] = _servers["pg01"] with
@@ -74,7 +92,8 @@ public sealed class FailoverRunTests : IDisposable
         Register("app");
         Register("web");
 
-        static ReplicationPeer Peer(string name, SyncState state) => new(name, "streaming", state, new Lsn(100), new Lsn(100), new Lsn(100));
+        static ReplicationPeer Peer(string name, SyncState state) =>
+            new(name, "streaming", state, new Lsn(100), new Lsn(100), new Lsn(100));
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -116,7 +135,11 @@ public sealed class FailoverRunTests : IDisposable
     [Fact]
     public async Task A_pooler_that_never_leads_to_the_new_primary_is_named_with_its_cause_and_the_others_serve_long_before()
     {
-        _config = _config with { Failover = _config.Failover with { ResumeTimeout = TimeSpan.FromMilliseconds(300), PauseExpiry = TimeSpan.FromMilliseconds(600) } };
+        _config = _config with
+        {
+            Failover =
+                _config.Failover with { ResumeTimeout = TimeSpan.FromMilliseconds(300), PauseExpiry = TimeSpan.FromMilliseconds(600) }
+        };
         var webServes = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _keepers["web"].ResumeAsync(default, Token).ReturnsForAnyArgs(_ => webServes.TrySetResult());
         _keepers["app"].ConfirmTargetAsync(default!, Token).ReturnsForAnyArgs(async c =>
@@ -140,7 +163,11 @@ public sealed class FailoverRunTests : IDisposable
     [InlineData(false, "app: the pooler leads to pg02, but was not resumed in time")]
     public async Task A_pooler_that_leads_to_the_new_primary_and_is_not_resumed_is_named_for_that(bool failsFirst, string expected)
     {
-        _config = _config with { Failover = _config.Failover with { ResumeTimeout = TimeSpan.FromMilliseconds(300), PauseExpiry = TimeSpan.FromMilliseconds(600) } };
+        _config = _config with
+        {
+            Failover =
+                _config.Failover with { ResumeTimeout = TimeSpan.FromMilliseconds(300), PauseExpiry = TimeSpan.FromMilliseconds(600) }
+        };
         var calls = 0;
         _keepers["app"].ResumeAsync(default, Token).ReturnsForAnyArgs(async c =>
         {
@@ -179,7 +206,8 @@ public sealed class FailoverRunTests : IDisposable
     [Fact]
     public async Task A_promotion_that_was_given_up_leaves_the_old_primary()
     {
-        _agents["pg02"].Configure().PromoteAsync(default!, Token).ReturnsForAnyArgs<Task<Promotion>>(_ => throw new PgClusterException(Reason.AgentUnreachable, "connection refused"));
+        _agents["pg02"].Configure().PromoteAsync(default!, Token)
+            .ReturnsForAnyArgs<Task<Promotion>>(_ => throw new PgClusterException(Reason.AgentUnreachable, "connection refused"));
 
         var report = await RunAsync(new FailoverRequest());
 
@@ -196,7 +224,9 @@ public sealed class FailoverRunTests : IDisposable
         var report = await RunAsync(new FailoverRequest());
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.LockHeld), (report.Outcome, report.ErrorReason));
-        Assert.StartsWith("1 poolers (app left to the pause of somebody else)", report.Steps.Single(s => s is { Name: "pause", Phase: StepPhase.Undo }).Detail, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "1 poolers (app left to the pause of somebody else)",
+            report.Steps.Single(s => s is { Name: "pause", Phase: StepPhase.Undo }).Detail, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -205,7 +235,8 @@ public sealed class FailoverRunTests : IDisposable
     [InlineData(101, true, OperationOutcome.Succeeded)]
     // It does not answer any more.
     [InlineData(0, false, OperationOutcome.RolledBack)]
-    public async Task A_forced_plan_is_stale_when_another_standby_may_have_got_more_since(int received, bool allowDataLoss, OperationOutcome outcome)
+    public async Task A_forced_plan_is_stale_when_another_standby_may_have_got_more_since(
+        int received, bool allowDataLoss, OperationOutcome outcome)
     {
         _servers.Remove("pg01");
         foreach (var standby in (string[])["pg02", "pg03"])
@@ -236,7 +267,9 @@ public sealed class FailoverRunTests : IDisposable
         var report = await RunAsync(new FailoverRequest(), () => Register("new", state));
 
         Assert.True(report.Outcome == outcome, report.Error);
-        Assert.Equal(outcome == OperationOutcome.RolledBack, report.Error?.Contains("pooler new serves clients now", StringComparison.Ordinal) == true);
+        Assert.Equal(
+            outcome == OperationOutcome.RolledBack,
+            report.Error?.Contains("pooler new serves clients now", StringComparison.Ordinal) == true);
     }
 
     [Theory]
@@ -253,7 +286,9 @@ public sealed class FailoverRunTests : IDisposable
         var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == outcome, report.Error);
-        Assert.Equal(outcome == OperationOutcome.RolledBack, report.Error?.Contains("pooler new serves clients now", StringComparison.Ordinal) == true);
+        Assert.Equal(
+            outcome == OperationOutcome.RolledBack,
+            report.Error?.Contains("pooler new serves clients now", StringComparison.Ordinal) == true);
     }
 
     private async Task<OperationReport> RunAsync(FailoverRequest request, Action? meanwhile = null)
@@ -270,13 +305,25 @@ public sealed class FailoverRunTests : IDisposable
     /// <summary>What the target's agent writes.</summary>
     private void Decide(string node)
     {
-        Put(StoreKeys.Operation, (OperationDecision.FromJson(_entries[StoreKeys.Operation].Value)! with { State = DecisionState.Promoted }).ToJson());
+        Put(
+            StoreKeys.Operation,
+            (OperationDecision.FromJson(_entries[StoreKeys.Operation].Value)! with { State = DecisionState.Promoted }).ToJson());
         Put("/master", Address(node));
     }
 
     private void Register(string pooler, PoolerState state = PoolerState.Active)
     {
-        var info = new PoolerInfo { Cluster = "shop", Name = pooler, Host = "10.0.0.9", Port = 6432, Keeper = $"{pooler}:8080", State = state, PointsTo = "10.0.0.1:5432", PoolMode = "transaction" };
+        var info = new PoolerInfo
+        {
+            Cluster = "shop",
+            Name = pooler,
+            Host = "10.0.0.9",
+            Port = 6432,
+            Keeper = $"{pooler}:8080",
+            State = state,
+            PointsTo = "10.0.0.1:5432",
+            PoolMode = "transaction"
+        };
         var keeper = _keepers[pooler] = Substitute.For<IPoolerAgent>();
         keeper.GetAsync(Token).ReturnsForAnyArgs(info);
         keeper.ConfirmTargetAsync(default!, Token).ReturnsForAnyArgs(true);

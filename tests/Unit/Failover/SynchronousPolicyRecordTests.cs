@@ -36,7 +36,8 @@ public sealed class SynchronousPolicyRecordTests
         var standbyCounts = Gen.Choose(1, 6).SelectMany(n => Gen.Choose(1, n).Select(w => (N: n, W: w)));
         Prop.ForAll(standbyCounts.ToArbitrary(), c =>
         {
-            var policy = SynchronousPolicyRecord.Parse("p", 1, $"ANY {c.W} ({string.Join(", ", Enumerable.Range(0, c.N).Select(i => $"s{i}"))})");
+            var policy = SynchronousPolicyRecord.Parse(
+                "p", 1, $"ANY {c.W} ({string.Join(", ", Enumerable.Range(0, c.N).Select(i => $"s{i}"))})");
             return Subsets(c.N).Where(s => s.Count == CommitQuorum.VotesNeeded(policy.Standbys.Count, policy.Count)).All(asked =>
                 Subsets(c.N).Where(s => s.Count == c.W).All(acknowledged => asked.Overlaps(acknowledged)));
         }).Verify();
@@ -60,7 +61,8 @@ public sealed class SynchronousPolicyRecordTests
         for (var timeline = 1; timeline <= 200; timeline++)
         {
             var primary = timeline % 3;
-            record = SynchronousPolicyRecord.Parse($"pg{primary}", timeline, $"ANY 1 (pg{(primary + 1) % 3}, pg{(primary + 2) % 3})").Before(record);
+            record = SynchronousPolicyRecord.Parse($"pg{primary}", timeline, $"ANY 1 (pg{(primary + 1) % 3}, pg{(primary + 2) % 3})")
+                .Before(record);
         }
 
         Assert.Equal([("pg2", 200), ("pg1", 199), ("pg0", 198)], record!.InForce.Select(p => (p.Primary, p.Timeline)));
@@ -71,7 +73,8 @@ public sealed class SynchronousPolicyRecordTests
     public void Lists_that_differ_in_their_order_only_are_both_on_record()
     {
         // FIRST 1 waits for another standby under each.
-        var record = SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg02, pg03)").Before(SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg03, pg02)"));
+        var record = SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg02, pg03)")
+            .Before(SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg03, pg02)"));
 
         Assert.Equal(2, record.InForce.Count());
     }

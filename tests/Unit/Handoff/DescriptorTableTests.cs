@@ -73,7 +73,8 @@ public sealed class DescriptorTableTests : IDisposable
     public void What_was_inherited_and_not_asked_for_is_removed()
     {
         string[] ids = ["looked-up", "made", "unused"];
-        _table.Inherit(ids.Select(id => new StoredDescriptor(new DescriptorInfo(id, DescriptorKind.Listener, ""), new FakeHandle(), IsInherited: true)));
+        _table.Inherit(ids.Select(
+            id => new StoredDescriptor(new DescriptorInfo(id, DescriptorKind.Listener, ""), new FakeHandle(), IsInherited: true)));
         var unused = _table.Entries.Single(entry => entry.Info.Id == "unused").Copy;
         using var lookedUp = _table.Get("looked-up", DescriptorKind.Listener, Own);
         using var made = Add("made");
@@ -100,7 +101,8 @@ public sealed class DescriptorTableTests : IDisposable
     [Fact]
     public void An_id_is_not_endless() => Assert.Throws<ArgumentException>(() => Add(new string('a', DescriptorTable.LongestId + 1)));
 
-    SafeHandle Add(string id) => _table.GetOrAdd(id, DescriptorKind.Listener, Own, () => ("", new FakeHandle(), (SafeHandle)new FakeHandle()));
+    SafeHandle Add(string id) =>
+        _table.GetOrAdd(id, DescriptorKind.Listener, Own, () => ("", new FakeHandle(), (SafeHandle)new FakeHandle()));
 
     static SafeHandle Own(SafeHandle copy) => new FakeHandle();
 

@@ -73,7 +73,9 @@ public sealed class FrameTests
 
     [Fact]
     public void The_largest_state_fits() =>
-        Assert.InRange(Frame.Encode(new HandoffMessage.State(int.MaxValue, new byte[StateSnapshot.MaxBytes])).Length, 1, Frame.LongestMessage + Frame.HeaderBytes);
+        Assert.InRange(
+            Frame.Encode(new HandoffMessage.State(int.MaxValue, new byte[StateSnapshot.MaxBytes])).Length, 1,
+            Frame.LongestMessage + Frame.HeaderBytes);
 
     [Fact]
     public void Versions_0_to_9999_have_forms_of_their_own_and_read_back()

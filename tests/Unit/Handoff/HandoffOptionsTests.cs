@@ -31,7 +31,8 @@ public sealed class HandoffOptionsTests
     [InlineData(86401)]
     public void A_timeout_that_cannot_be_is_named(int seconds)
     {
-        var error = Assert.Throws<ArgumentException>(() => new HandoffOptions { Directory = "/run/x", Id = "a", UpgradeTimeout = TimeSpan.FromSeconds(seconds) }.Validate());
+        var error = Assert.Throws<ArgumentException>(
+            () => new HandoffOptions { Directory = "/run/x", Id = "a", UpgradeTimeout = TimeSpan.FromSeconds(seconds) }.Validate());
 
         Assert.Contains("UpgradeTimeout", error.Message, StringComparison.Ordinal);
     }

@@ -69,7 +69,8 @@ public sealed class HandoffStateMachineTests
     [InlineData(HandoffState.Transferring, "InProgress")]
     [InlineData(HandoffState.Draining, "Completed")]
     [InlineData(HandoffState.Stopped, "Stopped")]
-    public void The_store_is_locked_by_the_state(HandoffState state, string expected) => Assert.Equal(expected, HandoffStateMachine.LockIn(state).ToString());
+    public void The_store_is_locked_by_the_state(HandoffState state, string expected) =>
+        Assert.Equal(expected, HandoffStateMachine.LockIn(state).ToString());
 
     static IEnumerable<HandoffEvent[]> Orders(int length) => length == 0
         ? [[]]

@@ -42,7 +42,8 @@ internal sealed class Clinic
     public ConsensusView See(params string[] nodes) => HealthConsensus.Judge(
         [.. _observers.Select(o => new ObserverView(
             new HealthReport(o.Key, default, [.. o.Value.Select(n => new HealthVote(
-                n.Key, (_now - n.Value.Attempt).TotalMilliseconds, (_now - n.Value.Success)?.TotalMilliseconds, false, true, true, 1, ""))]),
+                n.Key, (_now - n.Value.Attempt).TotalMilliseconds, (_now - n.Value.Success)?.TotalMilliseconds, false, true, true, 1,
+                ""))]),
             TimeSpan.Zero))],
         nodes,
         Config);

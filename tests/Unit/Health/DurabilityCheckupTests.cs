@@ -8,7 +8,8 @@ namespace PgCluster.Tests.Unit.Health;
 
 public sealed class DurabilityCheckupTests
 {
-    private static readonly ClusterView Unsafe = SampleView.Sound().Server("pg03", s => s with { DurabilityGaps = [DurabilityGap.FsyncOff] });
+    private static readonly ClusterView Unsafe = SampleView.Sound()
+        .Server("pg03", s => s with { DurabilityGaps = [DurabilityGap.FsyncOff] });
 
     [Theory]
     [InlineData("ANY 1 (pg02, pg03)", CheckStatus.Failed)]
@@ -23,7 +24,8 @@ public sealed class DurabilityCheckupTests
 
     [Fact]
     public void Unknown_gaps_do_not_pass() => Assert.Equal(
-        CheckStatus.Warning, Assert.Single(DurabilityCheckup.Run(SampleView.Sound().Server("pg02", s => s with { DurabilityGaps = null }))).Status);
+        CheckStatus.Warning,
+        Assert.Single(DurabilityCheckup.Run(SampleView.Sound().Server("pg02", s => s with { DurabilityGaps = null }))).Status);
 
     [Theory]
     [InlineData("pg02", CheckStatus.Failed)] // stopped

@@ -42,33 +42,36 @@ public sealed class HealthConsensusProperties
     }).Verify();
 
     [Fact]
-    public void Two_groups_without_a_common_voter_never_both_have_a_strict_majority() => Prop.ForAll(Gen.Choose(1, 99).ToArbitrary(), Gen.Choose(0, 99).ToArbitrary(), (voters, group) =>
-    {
-        var one = Math.Min(group, voters);
-        var needed = HealthConsensus.Needed(QuorumRule.StrictMajority, voters);
-        Assert.False(one >= needed && voters - one >= needed);
-        Assert.True(voters >= needed);
-    }).Verify();
+    public void Two_groups_without_a_common_voter_never_both_have_a_strict_majority() =>
+        Prop.ForAll(Gen.Choose(1, 99).ToArbitrary(), Gen.Choose(0, 99).ToArbitrary(), (voters, group) =>
+        {
+            var one = Math.Min(group, voters);
+            var needed = HealthConsensus.Needed(QuorumRule.StrictMajority, voters);
+            Assert.False(one >= needed && voters - one >= needed);
+            Assert.True(voters >= needed);
+        }).Verify();
 
     [Fact]
     public void With_half_or_more_two_groups_can_both_have_it() => Assert.Equal(2, HealthConsensus.Needed(QuorumRule.HalfOrMore, 4));
 
     [Fact]
-    public void Nothing_is_healthy_that_too_few_have_seen_and_time_alone_never_makes_anything_healthy() => Prop.ForAll(Ages, Rules, (ages, rule) =>
-    {
-        var verdict = Judge(ages, rule);
-        Assert.Equal(ages.Count(a => a.Attempt < 60), verdict.Votes.Count);
-        Assert.Equal(ages.Count(a => a.Attempt < 60 && a.Success < 10), verdict.HealthyVotes);
-        Assert.Equal(verdict.HealthyVotes >= verdict.Needed, verdict.IsHealthy);
+    public void Nothing_is_healthy_that_too_few_have_seen_and_time_alone_never_makes_anything_healthy() =>
+        Prop.ForAll(Ages, Rules, (ages, rule) =>
+        {
+            var verdict = Judge(ages, rule);
+            Assert.Equal(ages.Count(a => a.Attempt < 60), verdict.Votes.Count);
+            Assert.Equal(ages.Count(a => a.Attempt < 60 && a.Success < 10), verdict.HealthyVotes);
+            Assert.Equal(verdict.HealthyVotes >= verdict.Needed, verdict.IsHealthy);
 
-        // Voters that leave make a majority of fewer; those that stay keep their word only as long as it is fresh.
-        var later = Judge([.. ages.Select(a => (a.Attempt + 10, a.Success + 10))], rule);
-        Assert.False(later.IsHealthy);
-    }).Verify();
+            // Voters that leave make a majority of fewer; those that stay keep their word only as long as it is fresh.
+            var later = Judge([.. ages.Select(a => (a.Attempt + 10, a.Success + 10))], rule);
+            Assert.False(later.IsHealthy);
+        }).Verify();
 
     private static HealthVerdict Judge(IReadOnlyList<(int Attempt, int Success)> ages, QuorumRule rule) => HealthConsensus.Judge(
         [.. ages.Select((a, i) => new ObserverView(
-            new HealthReport($"P{i}", default, [new HealthVote("G1", a.Attempt * 1000, a.Success * 1000, false, true, true, 1, "")]), TimeSpan.Zero))],
+            new HealthReport($"P{i}", default, [new HealthVote("G1", a.Attempt * 1000, a.Success * 1000, false, true, true, 1, "")]),
+            TimeSpan.Zero))],
         ["G1"],
         Times with { Quorum = rule }).Of("G1");
 }

@@ -51,7 +51,9 @@ public sealed class HealthConsensusTests
         var onlyThird = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true), ("G2", true));
         Assert.Equal(["G1"], onlyThird.Healthy);
         Assert.Equal("does not know this node", onlyThird.See().Of("G2").Votes[0].Evidence);
-        Assert.Equal(["G1", "G2"], new Clinic().Round("P1", ("G1", true), ("G2", true)).Round("P2", ("G1", true), ("G2", true)).Round("P3", ("G1", true)).Healthy);
+        Assert.Equal(
+            ["G1", "G2"],
+            new Clinic().Round("P1", ("G1", true), ("G2", true)).Round("P2", ("G1", true), ("G2", true)).Round("P3", ("G1", true)).Healthy);
     }
 
     [Theory]
@@ -100,7 +102,8 @@ public sealed class HealthConsensusTests
         Assert.Equal(HealthState.Unknown, new Clinic().See().Of("G9").State);
 
         // Two of three fell silent, with the store gone for a while: the third, back first, does not decide alone.
-        var clinic = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true)).After(15).Round("P1", ("G1", false));
+        var clinic = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true)).After(15)
+            .Round("P1", ("G1", false));
         Assert.Equal(HealthState.Unknown, clinic.See().Of("G1").State);
         Assert.Equal(["P1"], clinic.See().Present);
         Assert.False(clinic.See().HasQuorum);
@@ -121,7 +124,8 @@ public sealed class HealthConsensusTests
         Assert.Equal(HealthState.Unhealthy, Judge(7.5));
         Assert.Equal(HealthState.Unknown, Judge(9.5));
 
-        HealthState Judge(double since) => HealthConsensus.Judge([new ObserverView(report, TimeSpan.FromSeconds(since))], [], new()).Of("G1").State;
+        HealthState Judge(double since) =>
+            HealthConsensus.Judge([new ObserverView(report, TimeSpan.FromSeconds(since))], [], new()).Of("G1").State;
     }
 
     [Fact]

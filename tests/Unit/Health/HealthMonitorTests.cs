@@ -64,7 +64,8 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     [Fact]
     public async Task A_round_that_could_not_be_written_does_not_count()
     {
-        _store.GrantLeaseAsync(Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Throws(new PgClusterException(Reason.StoreUnavailable, "away"));
+        _store.GrantLeaseAsync(Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>())
+            .Throws(new PgClusterException(Reason.StoreUnavailable, "away"));
         await StartAsync();
         Assert.Null(_monitor.SinceWritten);
         _store.GrantLeaseAsync(Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Returns(_ => Lease(CancellationToken.None));
@@ -86,21 +87,28 @@ public sealed class HealthMonitorTests : IAsyncDisposable
         Assert.Equal(HealthState.Healthy, _monitor.LocalState("G2"));
         Assert.Equal(HealthState.Unknown, _monitor.LocalState("G9"));
         var vote = _written[^1].Votes.Single(v => v.Node == "G1");
-        Assert.Equal((0.0, 2000.0, false, false, "gone"), (vote.AttemptAgeMs, vote.SuccessAgeMs, vote.LocallyHealthy, vote.Agent, vote.Detail));
+        Assert.Equal(
+            (0.0, 2000.0, false, false, "gone"), (vote.AttemptAgeMs, vote.SuccessAgeMs, vote.LocallyHealthy, vote.Agent, vote.Detail));
     }
 
     [Theory]
     [InlineData(10, true, new[] { 0, 0, 0, 1000, 0, 1000, 0 })]
     [InlineData(10, false, new[] { 0, 0, 0, 0, 0, 0, 0 })]
     [InlineData(6, true, new[] { 0, 0, 0, 0, 0, 0, 0 })]
-    public async Task Every_other_look_is_left_out_while_all_are_well_and_the_timeout_has_room(int failoverTimeout, bool areAllWell, int[] ages)
+    public async Task Every_other_look_is_left_out_while_all_are_well_and_the_timeout_has_room(
+        int failoverTimeout, bool areAllWell, int[] ages)
     {
         if (!areAllWell)
         {
             Down("G2");
         }
 
-        var config = new ClusterConfig { Name = "c", Nodes = [Node("G1"), Node("G2")], Health = Times with { FailoverTimeout = TimeSpan.FromSeconds(failoverTimeout) } };
+        var config = new ClusterConfig
+        {
+            Name = "c",
+            Nodes = [Node("G1"), Node("G2")],
+            Health = Times with { FailoverTimeout = TimeSpan.FromSeconds(failoverTimeout) }
+        };
         _run = new HealthMonitor("P1", config, _store, _peers, _time, _logger).RunAsync(_stop.Token);
         await _time.WhenTimerAsync(Times.Interval);
         while (_written.Count < ages.Length)
@@ -236,5 +244,6 @@ public sealed class HealthMonitorTests : IAsyncDisposable
         return lease;
     }
 
-    private static NodeConfig Node(string name) => new() { Name = name, Host = "h", Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
+    private static NodeConfig Node(string name) =>
+        new() { Name = name, Host = "h", Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
 }

@@ -21,13 +21,16 @@ public sealed class HealthRowsTests
 
         var rows = HealthRows.Nodes(Config, [], null, new Dictionary<string, NodeSuspension> { ["G2"] = suspension });
 
-        Assert.Equal([("Normal", null), ("Suspended", "suspended by ann@db: a new disk"), ("Normal", null)], rows.Select(r => (r.Administrative, r.Suspended)));
+        Assert.Equal(
+            [("Normal", null), ("Suspended", "suspended by ann@db: a new disk"), ("Normal", null)],
+            rows.Select(r => (r.Administrative, r.Suspended)));
     }
 
     [Fact]
     public void The_three_views_stand_side_by_side()
     {
-        var consensus = new Clinic().Round("G1", ("G1", true), ("G2", true), ("G3", false)).Round("P", ("G1", true), ("G2", false), ("G3", false)).See();
+        var consensus = new Clinic().Round("G1", ("G1", true), ("G2", true), ("G3", false))
+            .Round("P", ("G1", true), ("G2", false), ("G3", false)).See();
         var rows = HealthRows.Nodes(Config, [Clinic.Look("G1", false), Clinic.Look("G2", true)], consensus, Nobody);
 
         Assert.Equal([HealthState.Unhealthy, HealthState.Healthy, HealthState.Unknown], rows.Select(r => r.Local));
@@ -40,7 +43,8 @@ public sealed class HealthRowsTests
 
     [Fact]
     public void Without_the_store_there_is_no_consensus() =>
-        Assert.All(HealthRows.Nodes(Config, [], null, Nobody), r => Assert.Equal((HealthState.Unknown, 0, 0), (r.Consensus, r.Voters, r.Needed)));
+        Assert.All(
+            HealthRows.Nodes(Config, [], null, Nobody), r => Assert.Equal((HealthState.Unknown, 0, 0), (r.Consensus, r.Voters, r.Needed)));
 
     [Fact]
     public void Of_the_quorum_it_says_who_is_missing()
@@ -52,7 +56,9 @@ public sealed class HealthRowsTests
         Assert.Equal(["G2", "G3", "old", "witness"], quorum.Missing);
         Assert.Equal((2, false), (quorum.Needed, quorum.HasQuorum));
         Assert.Equal(["G1", "G2", "G3", "old", "witness"], quorum.Observers.Select(o => o.Name));
-        Assert.Equal(["", "has written nothing", "has written nothing", "has not looked for 70.0 s", "has not looked for 15.0 s"], quorum.Observers.Select(o => o.Evidence));
+        Assert.Equal(
+            ["", "has written nothing", "has written nothing", "has not looked for 70.0 s", "has not looked for 15.0 s"],
+            quorum.Observers.Select(o => o.Evidence));
         Assert.Equal([true, true, true, false, false], quorum.Observers.Select(o => o.IsAgent));
         Assert.Equal(["G1"], quorum.Observers[0].SeesHealthy);
         Assert.Empty(quorum.Observers[4].SeesHealthy);
@@ -72,7 +78,10 @@ public sealed class HealthRowsTests
     }
 
     private static ObserverView Report(string observer, double age, bool well) =>
-        new(new HealthReport(observer, default, [new HealthVote("G1", age * 1000, well ? age * 1000 : null, well, well, well, 1, "")]), TimeSpan.Zero);
+        new(
+            new HealthReport(observer, default, [new HealthVote("G1", age * 1000, well ? age * 1000 : null, well, well, well, 1, "")]),
+            TimeSpan.Zero);
 
-    private static NodeConfig Node(string name) => new() { Name = name, Host = "h", Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
+    private static NodeConfig Node(string name) =>
+        new() { Name = name, Host = "h", Agent = new HostPort("h", 1), Http = new HostPort("h", 2) };
 }

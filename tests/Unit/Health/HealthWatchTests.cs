@@ -124,7 +124,8 @@ public sealed class HealthWatchTests : IAsyncDisposable
     [Fact]
     public async Task A_store_that_fails_is_asked_again()
     {
-        _store.ListAsync("/health/", Arg.Any<CancellationToken>()).Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
+        _store.ListAsync("/health/", Arg.Any<CancellationToken>())
+            .Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
         Start();
         await _time.WhenTimerAsync(TimeSpan.FromSeconds(1));
         Assert.Equal([2310], _logger.Entries.Select(e => e.Id));

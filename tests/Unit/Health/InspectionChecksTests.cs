@@ -28,7 +28,8 @@ public sealed class InspectionChecksTests
         Assert.Equal("Failed ServerCanStart", Problems(Clean with { NextStart = new(["no such file"], [], null, null) }));
         Assert.Equal("Warning ServerCanStart", Problems(Clean with { NextStart = new([], ["another hba_file"], null, null) }));
         Assert.Equal("Warning ServerCanStart", Problems(Clean with { NextStart = null }));
-        Assert.Equal("Warning ConfigurationFiles, Warning ReplicationConnection, Warning DiskSpace, Warning ServerCanStart", Problems(null));
+        Assert.Equal(
+            "Warning ConfigurationFiles, Warning ReplicationConnection, Warning DiskSpace, Warning ServerCanStart", Problems(null));
 
         static string Problems(NodeInspection? inspection) => string.Join(", ", InspectionChecks.Run(With(inspection))
             .Where(c => c.Status != CheckStatus.Passed).Select(c => $"{c.Status} {c.Name}"));
@@ -67,7 +68,10 @@ public sealed class InspectionChecksTests
     public void A_replaced_program_is_a_warning_that_names_both_versions()
     {
         var view = SampleView.Sound();
-        var updated = view.Nodes[0] with { Postgres = view.Nodes[0].Postgres! with { PendingSettings = [new(PendingSetting.Program, "15.1", "15.2")] } };
+        var updated = view.Nodes[0] with
+        {
+            Postgres = view.Nodes[0].Postgres! with { PendingSettings = [new(PendingSetting.Program, "15.1", "15.2")] }
+        };
         var check = Assert.Single(InspectionChecks.Run(view with { Nodes = [updated] }), c => c.Status != CheckStatus.Passed);
         Assert.Equal(("PendingRestart", CheckStatus.Warning), (check.Name, check.Status));
         Assert.Matches(@"15\.1.*15\.2", check.Evidence);

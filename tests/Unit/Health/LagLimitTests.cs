@@ -22,7 +22,8 @@ public sealed class LagLimitTests
     [InlineData("500ms", 500)]
     [InlineData("1m30s", 90000)]
     [InlineData("0s", 0)]
-    public void Durations_have_a_unit(string text, int milliseconds) => Assert.Equal(new LagLimit(null, TimeSpan.FromMilliseconds(milliseconds)), LagLimit.TryParse(text));
+    public void Durations_have_a_unit(string text, int milliseconds) =>
+        Assert.Equal(new LagLimit(null, TimeSpan.FromMilliseconds(milliseconds)), LagLimit.TryParse(text));
 
     [Theory]
     [InlineData("")]
@@ -46,7 +47,12 @@ public sealed class LagLimitTests
     public void Bytes_are_counted_from_where_the_primary_writes(string limit, int primary, int replayed, bool holds) => Assert.Equal(
         holds,
         LagLimit.TryParse(limit)!.Holds(
-            new PostgresStatus { State = NodeState.Running, ReplayLagSeconds = 0, ReplayLsn = replayed < 0 ? null : new Lsn((ulong)replayed) },
+            new PostgresStatus
+            {
+                State = NodeState.Running,
+                ReplayLagSeconds = 0,
+                ReplayLsn = replayed < 0 ? null : new Lsn((ulong)replayed)
+            },
             new WalEnd(primary >= 0, 0, primary < 0 ? null : new Lsn((ulong)primary))));
 
     [Theory]
@@ -54,5 +60,6 @@ public sealed class LagLimitTests
     [InlineData(5.001, false)]
     [InlineData(null, false)]
     public void Time_is_the_age_of_the_last_replayed_commit(double? lag, bool holds) =>
-        Assert.Equal(holds, LagLimit.TryParse("5s")!.Holds(new PostgresStatus { State = NodeState.Running, ReplayLagSeconds = lag }, new WalEnd(true, 0, null)));
+        Assert.Equal(holds, LagLimit.TryParse("5s")!
+            .Holds(new PostgresStatus { State = NodeState.Running, ReplayLagSeconds = lag }, new WalEnd(true, 0, null)));
 }

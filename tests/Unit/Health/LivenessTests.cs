@@ -4,7 +4,8 @@ namespace PgCluster.Tests.Unit.Health;
 
 public sealed class LivenessTests
 {
-    // One verdict a second: + healthy, - unhealthy, ? none. Below it what the node counts as: 1 online, 0 offline. Down after 3 s, up after 5 s.
+    // One verdict a second: + healthy, - unhealthy, ? none. Below it what the node counts as: 1 online, 0 offline. Down after 3 s, up after
+    // 5 s.
     [Theory]
     [InlineData(true, "++++", "1111")]
     [InlineData(true, "---+-", "11111")]

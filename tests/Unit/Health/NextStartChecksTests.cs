@@ -24,7 +24,8 @@ public sealed class NextStartChecksTests
     [InlineData("Id=pgcluster-supervise.service|UnitFileState=enabled-runtime", Masked, "manual", "Failed AgentStartsAtBoot")]
     [InlineData(Agent, "", "manual", "Warning AgentStartsAtBoot, Warning NoSecondStarter, Warning ServiceLetsGo")]
     public void On_Debian(string agent, string instance, string startMode, string expected) => Assert.Equal(
-        expected, Problems(Parse($"{agent}||{instance}", "postgresql@15-main.service", "postgresql@15-main.service") with { StartMode = startMode }));
+        expected,
+        Problems(Parse($"{agent}||{instance}", "postgresql@15-main.service", "postgresql@15-main.service") with { StartMode = startMode }));
 
     [Theory]
     [InlineData("Id=pg.service|UnitFileState=enabled|MainPID=7|Restart=on-failure", "Failed NoSecondStarter, Warning ServiceLetsGo")]
@@ -32,7 +33,8 @@ public sealed class NextStartChecksTests
     [InlineData("Id=pg.service|UnitFileState=enabled|MainPID=8|Restart=on-failure", "")] // as sshd, below which pg_ctl was run
     [InlineData("Id=postgresql-15.service|UnitFileState=enabled|Environment=A=b PGDATA=/usr/", "Failed NoSecondStarter")]
     [InlineData("Id=postgresql-15.service|UnitFileState=enabled|Environment=PGDATA=/etc", "")]
-    public void With_another_service(string unit, string expected) => Assert.Equal(expected, Problems(Parse($"{Agent}||{unit}", "pg.service", null)));
+    public void With_another_service(string unit, string expected) =>
+        Assert.Equal(expected, Problems(Parse($"{Agent}||{unit}", "pg.service", null)));
 
     [Fact]
     public void Without_systemd_only_the_start_is_checked() =>

@@ -17,7 +17,10 @@ public sealed class NodeHealthTrackerTests
         Assert.Equal(HealthState.Unknown, _node.State);
         Assert.Null(_node.Vote());
         Assert.Equal(
-            [HealthState.Unknown, HealthState.Unknown, HealthState.Healthy, HealthState.Unhealthy, HealthState.Unhealthy, HealthState.Unhealthy, HealthState.Healthy],
+            [
+                HealthState.Unknown, HealthState.Unknown, HealthState.Healthy, HealthState.Unhealthy, HealthState.Unhealthy,
+                HealthState.Unhealthy, HealthState.Healthy
+            ],
             new[] { true, true, true, false, true, true, true }.Select(Look));
     }
 
@@ -33,7 +36,9 @@ public sealed class NodeHealthTrackerTests
             Assert.NotNull(_node.Vote());
             return ValueTask.CompletedTask;
         });
-        Assert.Equal([HealthState.Unhealthy, HealthState.Unhealthy, HealthState.Unhealthy, HealthState.Healthy], new[] { false, true, true, true }.Select(Look));
+        Assert.Equal(
+            [HealthState.Unhealthy, HealthState.Unhealthy, HealthState.Unhealthy, HealthState.Healthy],
+            new[] { false, true, true, true }.Select(Look));
     }
 
     [Fact]
@@ -58,7 +63,8 @@ public sealed class NodeHealthTrackerTests
     [InlineData(NodeState.Crashed, true, false)]
     [InlineData(null, true, false)]
     public void Well_is_a_node_whose_agent_and_server_both_say_so(NodeState? agent, bool postgres, bool well) =>
-        Assert.Equal(well, new NodeProbe("G1", 0, default, agent is { } state ? Clinic.Report("G1", state: state) : null, postgres, "").Success);
+        Assert.Equal(
+            well, new NodeProbe("G1", 0, default, agent is { } state ? Clinic.Report("G1", state: state) : null, postgres, "").Success);
 
     private HealthState Look(bool well)
     {

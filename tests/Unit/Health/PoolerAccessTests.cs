@@ -40,34 +40,47 @@ public sealed class PoolerAccessTests
     {
         var check = Assert.Single(Check(primary, standby));
         Assert.Equal(CheckStatus.Warning, check.Status);
-        Assert.StartsWith("pg_hba.conf of pg01 lets pooler app in from 10.0.0.9 (database shop, user app), and that of pg02 does not", check.Evidence, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "pg_hba.conf of pg01 lets pooler app in from 10.0.0.9 (database shop, user app), and that of pg02 does not", check.Evidence,
+            StringComparison.Ordinal);
     }
 
     [Fact]
     public void A_pooler_beside_a_node_comes_from_the_host_of_that_node() =>
-        Assert.Contains("from 10.0.0.1 ", Assert.Single(Check(Shop, "host shop app 10.0.0.9/32 md5", beside: "pg01")).Evidence, StringComparison.Ordinal);
+        Assert.Contains(
+            "from 10.0.0.1 ", Assert.Single(Check(Shop, "host shop app 10.0.0.9/32 md5", beside: "pg01")).Evidence,
+            StringComparison.Ordinal);
 
     [Theory]
     [InlineData(null, Shop)]
     [InlineData(Shop, null)]
     public void Nothing_is_said_of_a_file_that_could_not_be_read(string? primary, string? standby) => Assert.Empty(Check(primary, standby));
 
-    private static IEnumerable<PreflightCheck> Check(string? primary, string? standby, string? beside = null) => PoolerAccess.Check(CheckupTests.Sound with
-    {
-        Config = new ClusterConfig { Name = "c", Nodes = [CheckupTests.Sound.Config.Nodes[0] with { Host = "pg01.example" }] },
-        View = CheckupTests.Sound.View with { Poolers = [.. CheckupTests.Sound.View.Poolers.Select(p => p with { Pooler = p.Pooler with { Name = "app", Host = "apps.example", Node = beside } })] },
-        Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = With(primary), ["pg02"] = With(standby) },
-        Addresses = new Dictionary<string, IReadOnlyList<IPAddress>>
+    private static IEnumerable<PreflightCheck> Check(string? primary, string? standby, string? beside = null) =>
+        PoolerAccess.Check(CheckupTests.Sound with
         {
-            ["pg01.example"] = [IPAddress.Parse("10.0.0.1")],
-            ["apps.example"] = [IPAddress.Parse("10.0.0.9")],
-            ["other.example"] = [IPAddress.Parse("10.0.0.10")],
-            ["unknown.example"] = [],
-        },
-    });
+            Config = new ClusterConfig { Name = "c", Nodes = [CheckupTests.Sound.Config.Nodes[0] with { Host = "pg01.example" }] },
+            View = CheckupTests.Sound.View with
+            {
+                Poolers =
+                [
+                    .. CheckupTests.Sound.View.Poolers.Select(
+                        p => p with { Pooler = p.Pooler with { Name = "app", Host = "apps.example", Node = beside } })
+                ]
+            },
+            Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = With(primary), ["pg02"] = With(standby) },
+            Addresses = new Dictionary<string, IReadOnlyList<IPAddress>>
+            {
+                ["pg01.example"] = [IPAddress.Parse("10.0.0.1")],
+                ["apps.example"] = [IPAddress.Parse("10.0.0.9")],
+                ["other.example"] = [IPAddress.Parse("10.0.0.10")],
+                ["unknown.example"] = [],
+            },
+        });
 
     private static ObservedSettings With(string? lines) => new(true, true, TimeSpan.Zero)
     {
-        Access = lines?.Split("; ", StringSplitOptions.RemoveEmptyEntries).Select(l => l.Split(' ')).Select(w => new HbaLine(w[0], w[1].Split(','), w[2].Split(','), w[3], w[4] == "reject")).ToArray(),
+        Access = lines?.Split("; ", StringSplitOptions.RemoveEmptyEntries).Select(l => l.Split(' '))
+            .Select(w => new HbaLine(w[0], w[1].Split(','), w[2].Split(','), w[3], w[4] == "reject")).ToArray(),
     };
 }

@@ -11,7 +11,8 @@ public sealed class PoolerProductionChecksTests
     [InlineData("1.21.0", "transaction", 5000, 5, 0, "PreparedStatements")]
     [InlineData("1.21.0", "session", 5000, 5, 0, "")]
     [InlineData("1.18.0", "transaction", 5000, 5, 0, "")]
-    public void A_default_that_fails_in_production_is_a_warning(string version, string mode, int clients, int idle, int prepared, string warning)
+    public void A_default_that_fails_in_production_is_a_warning(
+        string version, string mode, int clients, int idle, int prepared, string warning)
     {
         var checks = PoolerProductionChecks.Run([Pooler(version, mode, clients, idle, prepared)]).ToArray();
 

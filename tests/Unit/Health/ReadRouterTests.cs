@@ -23,7 +23,8 @@ public sealed class ReadRouterTests
     {
         var random = new Random(1);
         var seen = Enumerable.Range(0, 1000)
-            .Select(_ => ReadRouter.Choose("c", [Primary, Node("S1", NodeRole.Standby, 0), Node("S2", NodeRole.Standby, 0)], Within16, random.Next).Name)
+            .Select(_ => ReadRouter.Choose(
+                "c", [Primary, Node("S1", NodeRole.Standby, 0), Node("S2", NodeRole.Standby, 0)], Within16, random.Next).Name)
             .Distinct().Order();
         Assert.Equal(["S1", "S2"], seen);
     }
@@ -33,13 +34,15 @@ public sealed class ReadRouterTests
     {
         Assert.Equal("P", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy)).Name);
         Assert.Equal("P", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unknown)).Name);
-        Assert.Equal("S2", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy), Node("S2", NodeRole.Standby, 16)).Name);
+        Assert.Equal(
+            "S2", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy), Node("S2", NodeRole.Standby, 16)).Name);
     }
 
     [Fact]
     public void With_nobody_healthy_there_is_no_suitable_node_and_each_says_why()
     {
-        var error = Refused(Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy));
+        var error = Refused(
+            Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy));
         Assert.StartsWith("no suitable node of cluster 'c' to serve the read: P is not healthy: seen", error, StringComparison.Ordinal);
         Assert.Contains("; S1 is not healthy: seen", error, StringComparison.Ordinal);
         Assert.StartsWith("no suitable node", Refused(Within16), StringComparison.Ordinal);
@@ -56,7 +59,8 @@ public sealed class ReadRouterTests
         Assert.Equal("S1", Choose(Within16, away, Quiet("S1", 16)).Name);
         Assert.Equal("S2", Choose(Within16, away, Quiet("S1", 17), Quiet("S2", 0)).Name);
         Assert.Contains("S1 is 17 bytes behind, the limit is 16", Refused(Within16, away, Quiet("S1", 17)), StringComparison.Ordinal);
-        Assert.Contains("S1 does not stream", Refused(Within16, away, Quiet("S1", 0), Quiet("S2", 17, timeline: 2)), StringComparison.Ordinal);
+        Assert.Contains(
+            "S1 does not stream", Refused(Within16, away, Quiet("S1", 0), Quiet("S2", 17, timeline: 2)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -68,7 +72,9 @@ public sealed class ReadRouterTests
     [InlineData(1, "S2")]
     public void The_number_drawn_decides(int drawn, string expected)
     {
-        var node = ReadRouter.Choose("c", [Node("S1", NodeRole.Standby, 3), Primary, Node("S2", NodeRole.Standby, 4)], Within16, count => count == 2 ? drawn : throw new InvalidOperationException());
+        var node = ReadRouter.Choose(
+            "c", [Node("S1", NodeRole.Standby, 3), Primary, Node("S2", NodeRole.Standby, 4)], Within16,
+            count => count == 2 ? drawn : throw new InvalidOperationException());
         Assert.Equal(expected, node.Name);
         Assert.Equal((NodeRole.Standby, 3L + drawn), (node.Role, node.LagBytes));
         Assert.Equal([true, false, true], node.Considered.Select(c => c.Suitable));
@@ -89,9 +95,13 @@ public sealed class ReadRouterTests
     {
         var force = new ReadRequest { ForcePrimary = true };
         Assert.Equal("P", Choose(force, Node("S1", NodeRole.Standby, 0), Primary).Name);
-        Assert.Contains("P is not healthy", Refused(force, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0)), StringComparison.Ordinal);
-        Assert.Contains("S1 is not the primary; there is no primary", Refused(force, Node("S1", NodeRole.Standby, 0)), StringComparison.Ordinal);
-        Assert.Contains("there is more than one primary", Refused(force, Primary, Node("Q", NodeRole.Primary, null)), StringComparison.Ordinal);
+        Assert.Contains(
+            "P is not healthy", Refused(force, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0)),
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "S1 is not the primary; there is no primary", Refused(force, Node("S1", NodeRole.Standby, 0)), StringComparison.Ordinal);
+        Assert.Contains(
+            "there is more than one primary", Refused(force, Primary, Node("Q", NodeRole.Primary, null)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -109,7 +119,9 @@ public sealed class ReadRouterTests
         var request = new ReadRequest { PastLsn = new Lsn(100) };
         var quiet = Quiet("S1", null, new Lsn(100));
         Assert.Equal("S1", Choose(request, Primary with { Node = Primary.Node with { Timeline = 1 } }, quiet).Name);
-        Assert.Contains("S1 does not stream and has replayed 0/63, not 0/64", Refused(request, Primary with { Health = HealthState.Unhealthy }, Quiet("S1", 0, new Lsn(99))), StringComparison.Ordinal);
+        Assert.Contains(
+            "S1 does not stream and has replayed 0/63, not 0/64",
+            Refused(request, Primary with { Health = HealthState.Unhealthy }, Quiet("S1", 0, new Lsn(99))), StringComparison.Ordinal);
 
         // The primary was promoted without it: what it has there is not what was written there.
         Assert.Equal("P", Choose(request, Primary with { Node = Primary.Node with { Timeline = 2 } }, quiet).Name);
@@ -118,11 +130,14 @@ public sealed class ReadRouterTests
     [Fact]
     public void A_node_out_of_service_is_not_read_from_unless_it_is_the_primary_that_was_asked_for()
     {
-        ReadCandidate Suspended(ReadCandidate node) => node with { Node = node.Node with { Suspended = "suspended by ann@db: a new disk" } };
+        ReadCandidate Suspended(ReadCandidate node) =>
+            node with { Node = node.Node with { Suspended = "suspended by ann@db: a new disk" } };
 
         Assert.Equal("S2", Choose(Within16, Primary, Suspended(Node("S1", NodeRole.Standby, 0)), Node("S2", NodeRole.Standby, 9)).Name);
         Assert.Equal("P", Choose(Within16, Primary, Suspended(Node("S1", NodeRole.Standby, 0))).Name);
-        Assert.Contains("S1 is suspended by ann@db: a new disk", Refused(Within16, Suspended(Primary), Suspended(Node("S1", NodeRole.Standby, 0))), StringComparison.Ordinal);
+        Assert.Contains(
+            "S1 is suspended by ann@db: a new disk", Refused(Within16, Suspended(Primary), Suspended(Node("S1", NodeRole.Standby, 0))),
+            StringComparison.Ordinal);
         Assert.Equal("P", Choose(new ReadRequest { ForcePrimary = true }, Suspended(Primary), Node("S1", NodeRole.Standby, 0)).Name);
     }
 
@@ -131,9 +146,15 @@ public sealed class ReadRouterTests
     {
         var request = new ReadRequest { MaxLagBytes = 16, MaxLag = TimeSpan.FromSeconds(2), PastLsn = new Lsn(100) };
         Assert.Equal("S1", Choose(request, Node("S1", NodeRole.Standby, 16, seconds: 2, replayed: new Lsn(100))).Name);
-        Assert.Contains("17 bytes behind", Refused(request, Node("S1", NodeRole.Standby, 17, seconds: 2, replayed: new Lsn(100))), StringComparison.Ordinal);
-        Assert.Contains("2.001 s behind", Refused(request, Node("S1", NodeRole.Standby, 16, seconds: 2.001, replayed: new Lsn(100))), StringComparison.Ordinal);
-        Assert.Contains("has replayed 0/63, not 0/64", Refused(request, Node("S1", NodeRole.Standby, 16, seconds: 2, replayed: new Lsn(99))), StringComparison.Ordinal);
+        Assert.Contains(
+            "17 bytes behind", Refused(request, Node("S1", NodeRole.Standby, 17, seconds: 2, replayed: new Lsn(100))),
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "2.001 s behind", Refused(request, Node("S1", NodeRole.Standby, 16, seconds: 2.001, replayed: new Lsn(100))),
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "has replayed 0/63, not 0/64", Refused(request, Node("S1", NodeRole.Standby, 16, seconds: 2, replayed: new Lsn(99))),
+            StringComparison.Ordinal);
     }
 
     private static SyncedNode Choose(ReadRequest request, params ReadCandidate[] nodes) => ReadRouter.Choose("c", nodes, request, _ => 0);
@@ -155,7 +176,8 @@ public sealed class ReadRouterTests
         string name, NodeRole role, long? lag, HealthState health = HealthState.Healthy, double? seconds = 0, Lsn? replayed = null) => new(
         new ClusterNode
         {
-            Cluster = "c", Name = name, Host = "h", Port = 1, Role = role, State = NodeState.Running, LagBytes = lag, LagSeconds = seconds, ReplayLsn = replayed?.ToString(),
+            Cluster = "c", Name = name, Host = "h", Port = 1, Role = role, State = NodeState.Running, LagBytes = lag, LagSeconds = seconds,
+            ReplayLsn = replayed?.ToString(),
         },
         health,
         false,

@@ -32,7 +32,8 @@ public sealed class ReplicaReportTests
 
         if (valid.Length == 0)
         {
-            Assert.Equal(Reason.NoSuitableNode, Assert.Throws<PgClusterException>(() => ReadRouter.Choose("c", nodes, request, _ => 0)).Reason);
+            Assert.Equal(
+                Reason.NoSuitableNode, Assert.Throws<PgClusterException>(() => ReadRouter.Choose("c", nodes, request, _ => 0)).Reason);
         }
         else
         {
@@ -42,7 +43,16 @@ public sealed class ReplicaReportTests
         }
 
         ReadCandidate Node(string name, int position) => new(
-            new ClusterNode { Cluster = "c", Name = name, Host = "h", Port = 1, Role = NodeRole.Standby, State = NodeState.Running, ReplayLsn = Position(position)?.ToString() },
+            new ClusterNode
+            {
+                Cluster = "c",
+                Name = name,
+                Host = "h",
+                Port = 1,
+                Role = NodeRole.Standby,
+                State = NodeState.Running,
+                ReplayLsn = Position(position)?.ToString()
+            },
             unhealthy.Contains(name, StringComparison.Ordinal) ? HealthState.Unhealthy : HealthState.Healthy,
             false,
             "seen");

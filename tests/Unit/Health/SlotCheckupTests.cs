@@ -11,10 +11,14 @@ public sealed class SlotCheckupTests
     [Fact]
     public void A_slot_that_nobody_reads_on_a_standby_is_named_with_what_it_keeps_and_how_to_drop_it()
     {
-        var check = Assert.Single(SlotCheckup.Run(View("pg02", s => s with { Lsn = new Lsn(96 << 20), Slots = [Reports] })), c => c.Status == CheckStatus.Warning);
+        var check = Assert.Single(
+            SlotCheckup.Run(View("pg02", s => s with { Lsn = new Lsn(96 << 20), Slots = [Reports] })),
+            c => c.Status == CheckStatus.Warning);
         Assert.Equal("nobody reads from slot reports, which keeps 80 MiB of WAL, of the standby pg02", check.Evidence);
         Assert.EndsWith("SELECT pg_drop_replication_slot('reports');", check.Remedy, StringComparison.Ordinal);
-        Assert.DoesNotContain(SlotCheckup.Run(View("pg02", s => s with { Slots = [Reports with { Active = true }, Reports with { Synced = true }] })), c => c.Status != CheckStatus.Passed);
+        Assert.DoesNotContain(
+            SlotCheckup.Run(View("pg02", s => s with { Slots = [Reports with { Active = true }, Reports with { Synced = true }] })),
+            c => c.Status != CheckStatus.Passed);
     }
 
     [Theory]
@@ -22,7 +26,8 @@ public sealed class SlotCheckupTests
     [InlineData("18.1", "has read on")]
     public void A_logical_slot_that_would_be_lost_is_named_for_each_standby(string version, string remedy)
     {
-        var check = SlotCheckup.Run(View("pg01", s => s with { ServerVersion = version, Slots = [Reports], SlotWalKeepMegabytes = 100 })).Single(c => c.Name == "LogicalSlots");
+        var check = SlotCheckup.Run(View("pg01", s => s with { ServerVersion = version, Slots = [Reports], SlotWalKeepMegabytes = 100 }))
+            .Single(c => c.Name == "LogicalSlots");
         Assert.Equal(CheckStatus.Warning, check.Status);
         Assert.Contains("to pg02 reports; to pg03 reports", check.Evidence, StringComparison.Ordinal);
         Assert.Contains(remedy, check.Remedy, StringComparison.Ordinal);
@@ -61,7 +66,8 @@ public sealed class SlotCheckupTests
             var role = name == "pg01" ? NodeRole.Primary : NodeRole.Standby;
             var server = new PostgresStatus { State = NodeState.Running, Role = role, SlotWalKeepMegabytes = 100 };
             return new NodeObservation(
-                new ClusterNode { Cluster = "c", Name = name, Host = name, Port = 5432, Role = role, State = NodeState.Running }, name == changed ? change(server) : server);
+                new ClusterNode { Cluster = "c", Name = name, Host = name, Port = 5432, Role = role, State = NodeState.Running },
+                name == changed ? change(server) : server);
         })],
     };
 }

@@ -62,8 +62,10 @@ public sealed class StandbyLagTests
         peers.Node("pg01").Returns(first);
         first.GetStatusAsync(Token).ReturnsForAnyArgs(Report("pg01", Primary(later)));
         NodeConfig[] nodes = [Node("pg01"), Node("pg02")];
-        var observer = new ClusterObserver(Scopes.Of(Substitute.For<IClusterStore>(), peers, new ClusterConfig { Name = "c", Nodes = [.. nodes] }, _time));
-        (NodeConfig, NodeReport?, string)[] answers = [(nodes[0], Report("pg01", Primary(10)), ""), (nodes[1], Report("pg02", Standby(20)), "")];
+        var observer = new ClusterObserver(
+            Scopes.Of(Substitute.For<IClusterStore>(), peers, new ClusterConfig { Name = "c", Nodes = [.. nodes] }, _time));
+        (NodeConfig, NodeReport?, string)[] answers =
+            [(nodes[0], Report("pg01", Primary(10)), ""), (nodes[1], Report("pg02", Standby(20)), "")];
 
         var rows = observer.Combine(answers, new Dictionary<string, NodeSuspension>(), await observer.FindAheadAsync(answers, Token));
 
@@ -73,12 +75,15 @@ public sealed class StandbyLagTests
 
         static NodeReport Report(string name, PostgresStatus status) => new(name, status, "1", default);
 
-        static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
+        static NodeConfig Node(string name) =>
+            new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
     }
 
-    private static PostgresStatus Primary(ulong lsn) => new() { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1, Lsn = new Lsn(lsn) };
+    private static PostgresStatus Primary(ulong lsn) =>
+        new() { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1, Lsn = new Lsn(lsn) };
 
-    private static PostgresStatus Standby(ulong lsn) => Primary(lsn) with { Role = NodeRole.Standby, ReplayLsn = new Lsn(lsn), ReplayLagSeconds = 0 };
+    private static PostgresStatus Standby(ulong lsn) =>
+        Primary(lsn) with { Role = NodeRole.Standby, ReplayLsn = new Lsn(lsn), ReplayLagSeconds = 0 };
 
     private double? Round(ulong primary, ulong standby)
     {

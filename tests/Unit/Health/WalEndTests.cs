@@ -56,7 +56,8 @@ public sealed class WalEndTests
         Assert.Null(end.BytesBehind(Standby(500)));
     }
 
-    private static PostgresStatus Primary(ulong lsn) => new() { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1, Lsn = new Lsn(lsn) };
+    private static PostgresStatus Primary(ulong lsn) =>
+        new() { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1, Lsn = new Lsn(lsn) };
 
     private static PostgresStatus Standby(ulong lsn, NodeState state = NodeState.NotStreaming) =>
         new() { State = state, Role = NodeRole.Standby, Timeline = 1, Lsn = new Lsn(lsn), ReplayLsn = new Lsn(lsn) };

@@ -15,7 +15,15 @@ public sealed class HandedStateTests
         var lease = new PauseLease { Id = "op1", Pooler = "pg01", Holder = "ann", CreatedAt = At, ExpiresAt = At.AddSeconds(25) };
         var memory = new NodeMemory(false, true, false, null, 17, 0);
         var read = HandedState.Read(
-            new HandedState(new Dictionary<string, KeptPause> { ["pg01"] = new(lease, new PoolerPause { Id = "op1", Holder = "ann", Since = At }, ["op0"]), ["pg02"] = new(null, null, []) }, memory).ToSnapshot(), "1.0");
+            new HandedState(
+                new Dictionary<string, KeptPause>
+                {
+                    ["pg01"] = new(lease, new PoolerPause { Id = "op1", Holder = "ann", Since = At }, ["op0"]),
+                    ["pg02"] = new(null, null, [])
+                },
+                memory)
+                .ToSnapshot(),
+            "1.0");
 
         Assert.Equal(memory, read.Node);
         Assert.Equal(lease, read.Pauses["pg01"].Lease);
@@ -38,7 +46,11 @@ public sealed class HandedStateTests
         var newer = Assert.Throws<HandoffRefusedException>(() => HandedState.Read(known with { Version = known.Version + 1 }, "9.0"));
 
         Assert.Contains("9.0 (form 2, this one reads 1)", newer.Message, StringComparison.Ordinal);
-        Assert.Contains("none", Assert.Throws<HandoffRefusedException>(() => HandedState.Read(null, null)).Message, StringComparison.Ordinal);
-        Assert.Contains("cannot be read", Assert.Throws<HandoffRefusedException>(() => HandedState.Read(new StateSnapshot(1, "{"u8.ToArray()), "1.0")).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "none", Assert.Throws<HandoffRefusedException>(() => HandedState.Read(null, null)).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "cannot be read",
+            Assert.Throws<HandoffRefusedException>(() => HandedState.Read(new StateSnapshot(1, "{"u8.ToArray()), "1.0")).Message,
+            StringComparison.Ordinal);
     }
 }

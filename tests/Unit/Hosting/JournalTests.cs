@@ -39,9 +39,11 @@ public sealed class JournalTests
     [InlineData(NodeState.Crashed, null, "PostgreSQL: Crashed")]
     public void The_status_line_has_role_and_lag(NodeState state, double? lag, string line)
     {
-        var server = new PostgresStatus { State = state, Role = NodeRole.Standby, UpstreamAddress = "10.0.0.11:5432", ReplayLagSeconds = lag };
+        var server =
+            new PostgresStatus { State = state, Role = NodeRole.Standby, UpstreamAddress = "10.0.0.11:5432", ReplayLagSeconds = lag };
 
         Assert.Equal(line, StatusLine.Of(server, Config, isSuspended: false, storeAnswers: true));
-        Assert.Equal(line + "; out of service; etcd does not answer", StatusLine.Of(server, Config, isSuspended: true, storeAnswers: false));
+        Assert.Equal(
+            line + "; out of service; etcd does not answer", StatusLine.Of(server, Config, isSuspended: true, storeAnswers: false));
     }
 }

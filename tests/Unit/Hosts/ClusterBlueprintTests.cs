@@ -34,7 +34,9 @@ public sealed class ClusterBlueprintTests
     {
         var config = Load(3, n => $"fd00::{n}");
 
-        Assert.Contains("ETCD_LISTEN_PEER_URLS=https://[fd00::2]:2380\n", HostTexts.EtcdSettings(new(config, config.Nodes[1])), StringComparison.Ordinal);
+        Assert.Contains(
+            "ETCD_LISTEN_PEER_URLS=https://[fd00::2]:2380\n", HostTexts.EtcdSettings(new(config, config.Nodes[1])),
+            StringComparison.Ordinal);
     }
 
     [Fact]
@@ -49,7 +51,8 @@ public sealed class ClusterBlueprintTests
 
     private static ClusterConfig Load(int nodes, Func<int, string> address)
     {
-        PlannedNode[] planned = [.. Enumerable.Range(1, nodes).Select(n => new PlannedNode($"pg0{n}", address(n), 5432, "/var/lib/postgresql/shop", null))];
+        PlannedNode[] planned =
+            [.. Enumerable.Range(1, nodes).Select(n => new PlannedNode($"pg0{n}", address(n), 5432, "/var/lib/postgresql/shop", null))];
         var toml = new ClusterBlueprint("shop", "shop", 15, ["10.1.0.0/16", "10.2.0.5"], planned, IsAdopted: false).ToToml();
         return ConfigBinder.Bind(new() { File = TomlReader.ParseUtf8(Encoding.UTF8.GetBytes(toml), "/etc/pgcluster/cluster.toml") }).Config;
     }

@@ -63,9 +63,11 @@ public sealed class HostChecksTests
     public void The_agents_role_may_exist_only_from_an_earlier_run(bool isContinued, string failed) =>
         Assert.Equal(failed, Failed(RunningServerChecks.Adoptable(Survey("pg01", "database=shop\nrole=pgcluster"), "shop", isContinued)));
 
-    private static string Server(string recoveryAndSystem) => $"server=5432|150018|{recoveryAndSystem}|/srv/data|/etc/postgresql/15/main/postgresql.conf";
+    private static string Server(string recoveryAndSystem) =>
+        $"server=5432|150018|{recoveryAndSystem}|/srv/data|/etc/postgresql/15/main/postgresql.conf";
 
-    private static HostSurvey Survey(string name, string report) => new(SshTarget.Parse(name), report, DateTimeOffset.FromUnixTimeSeconds(1000));
+    private static HostSurvey Survey(string name, string report) =>
+        new(SshTarget.Parse(name), report, DateTimeOffset.FromUnixTimeSeconds(1000));
 
     private static string Failed(IEnumerable<PreflightCheck> checks) =>
         string.Join(' ', checks.Where(check => check.Status == CheckStatus.Failed).Select(check => check.Name));

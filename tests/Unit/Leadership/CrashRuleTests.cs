@@ -24,7 +24,10 @@ public sealed class CrashRuleTests
         var last = new PostgresStatus
         {
             State = NodeState.Running,
-            Standbys = [.. Enumerable.Range(2, standbys).Select(i => new ReplicationPeer($"pg0{i}", "streaming", SyncState.Sync, null, null, null))],
+            Standbys =
+            [
+                .. Enumerable.Range(2, standbys).Select(i => new ReplicationPeer($"pg0{i}", "streaming", SyncState.Sync, null, null, null))
+            ],
         };
 
         Assert.Equal(expected, CrashRule.ReleasesLeadership(config, config.Nodes[0], synchronous ? Policy : null, last, []));
@@ -36,7 +39,8 @@ public sealed class CrashRuleTests
         var last = new PostgresStatus
         {
             State = NodeState.Running,
-            Standbys = [.. Enumerable.Range(2, 2).Select(i => new ReplicationPeer($"pg0{i}", "streaming", SyncState.Quorum, null, null, null))],
+            Standbys =
+                [.. Enumerable.Range(2, 2).Select(i => new ReplicationPeer($"pg0{i}", "streaming", SyncState.Quorum, null, null, null))],
             DurabilityGaps = [DurabilityGap.ServerCommit("local")],
         };
 
@@ -82,5 +86,6 @@ public sealed class CrashRuleTests
 
     private static ClusterConfig Config() => new() { Name = "c", Nodes = [Node("pg01"), Node("pg02"), Node("pg03")] };
 
-    private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 8432), Http = new HostPort(name, 8433) };
+    private static NodeConfig Node(string name) =>
+        new() { Name = name, Host = name, Agent = new HostPort(name, 8432), Http = new HostPort(name, 8433) };
 }

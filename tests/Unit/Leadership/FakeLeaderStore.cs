@@ -53,7 +53,8 @@ internal sealed class FakeLeaderStore(TimeProvider time) : IClusterStore
         return Task.FromResult<IStoreLease>(lease);
     }
 
-    public Task<StoreCommit> CommitAsync(IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
+    public Task<StoreCommit> CommitAsync(
+        IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
     {
         OnCommit();
         if (FailsCommits)
@@ -86,31 +87,40 @@ internal sealed class FakeLeaderStore(TimeProvider time) : IClusterStore
             }
         }
 
-        return LosesAnswers ? throw new PgClusterException(Reason.StoreUnavailable, "no answer") : Task.FromResult(new StoreCommit(holds, Revision));
+        return LosesAnswers
+            ? throw new PgClusterException(Reason.StoreUnavailable, "no answer")
+            : Task.FromResult(new StoreCommit(holds, Revision));
     }
 
     public Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken) => Task.FromResult(Entry(key));
 
     public Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken) =>
-        Task.FromResult(new StoreRange([.. _entries.Values.Where(e => e.Key.StartsWith(prefix, StringComparison.Ordinal)).OrderBy(e => e.Key, StringComparer.Ordinal)], Revision));
+        Task.FromResult(new StoreRange(
+            [.. _entries.Values.Where(e => e.Key.StartsWith(prefix, StringComparison.Ordinal)).OrderBy(e => e.Key, StringComparer.Ordinal)],
+            Revision));
 
-    public Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<string>>([]);
+    public Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<string>>([]);
 
     public async Task<long> PutAsync(string key, string value, IStoreLease? lease, CancellationToken cancellationToken) =>
         (await CommitAsync([], [new StoreOperation.Put(key, value, lease)], cancellationToken)).Revision;
 
     public Task<bool> DeleteAsync(string key, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public Task<long> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public Task<long> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
 
-    public Task<IStoreWatch> WatchAsync(string key, bool isPrefix, long fromRevision, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public Task<IStoreWatch> WatchAsync(string key, bool isPrefix, long fromRevision, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
 
-    public Task<IStoreLock> AcquireLockAsync(string prefix, LockHolder holder, TimeSpan timeToLive, TimeSpan timeout, CancellationToken cancellationToken) =>
+    public Task<IStoreLock> AcquireLockAsync(
+        string prefix, LockHolder holder, TimeSpan timeToLive, TimeSpan timeout, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 
     public Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) => Task.FromResult(Lock);
 
-    public Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken) =>
+    public Task<StoreSnapshot> GetSnapshotAsync(
+        IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken) =>
         StoreSubstitute.KeyByKeyAsync(this, keys, prefix, lockPrefix, cancellationToken);
 
     public Task<StoreHealth> GetHealthAsync(CancellationToken cancellationToken) => throw new NotSupportedException();

@@ -22,7 +22,8 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         _store = new FakeLeaderStore(_time);
         _guard = new FakeGuard(_time);
-        _leaderLease = new LeaderLease("pg01", Timing, _store, _guard, _time, NullLogger.Instance) { OnLost = (_, why) => _lost.SetResult(why) };
+        _leaderLease = new LeaderLease(
+            "pg01", Timing, _store, _guard, _time, NullLogger.Instance) { OnLost = (_, why) => _lost.SetResult(why) };
     }
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
@@ -312,7 +313,8 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         // Taken away, the key would let another node lead at once, while this one's server may be running.
         _store.LosesAnswers = true;
 
-        await Assert.ThrowsAsync<PgClusterException>(() => _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], null, Cancel));
+        await Assert.ThrowsAsync<PgClusterException>(
+            () => _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], null, Cancel));
 
         Assert.NotNull(_store.Value(StoreKeys.Leader));
         Assert.False(_store.Leases[0].IsRevoked);
@@ -424,7 +426,8 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.False(_lost.Task.IsCompleted);
     }
 
-    private async Task TakeAsync() => Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 1, new Lsn(1), null), [], [], null, Cancel));
+    private async Task TakeAsync() =>
+        Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 1, new Lsn(1), null), [], [], null, Cancel));
 
     /// <summary>As <see cref="PassAsync"/>, while the lease is renewed.</summary>
     private async Task PassRenewedAsync(int looks)

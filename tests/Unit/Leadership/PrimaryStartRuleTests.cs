@@ -6,7 +6,8 @@ namespace PgCluster.Tests.Unit.Leadership;
 /// <summary>pg01 is down on timeline 2. Its latest checkpoint is at 100, and its WAL ends at 500.</summary>
 public sealed class PrimaryStartRuleTests
 {
-    private static readonly PostgresStatus Server = new() { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 2, Lsn = new Lsn(100) };
+    private static readonly PostgresStatus Server =
+        new() { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 2, Lsn = new Lsn(100) };
 
     [Theory]
     [InlineData("pg01", 2, 500, true)]
@@ -39,7 +40,9 @@ public sealed class PrimaryStartRuleTests
         var before = new LastLeader("pg01", 2, "t", new Lsn(600), Left: "it crashed") { Flushed = new Lsn(500), ReplacedTimeline = 1 };
 
         Assert.Equal(before with { Left = null }, LastLeader.Resumed("pg01", 2, new Lsn(100), before));
-        Assert.Equal((null, 2), LastLeader.Resumed("pg01", 3, new Lsn(100), before) is var restored ? (restored.Flushed, restored.ReplacedTimeline) : default);
+        Assert.Equal(
+            (null, 2),
+            LastLeader.Resumed("pg01", 3, new Lsn(100), before) is var restored ? (restored.Flushed, restored.ReplacedTimeline) : default);
     }
 
     private static string? Objection(LastLeader? last, params NodeReport[] others) =>

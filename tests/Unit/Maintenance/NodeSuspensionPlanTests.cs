@@ -15,11 +15,26 @@ public sealed class NodeSuspensionPlanTests
         { "a list that is kept by hand", Request, SynchronousMode.Manual, ["lock", "suspend"] },
         { "a standby, drained", Request with { Drain = true }, SynchronousMode.Availability, ["lock", "suspend", "synchronous", "drain"] },
         { "the primary", Request with { Node = "pg01" }, SynchronousMode.Availability, ["lock", "suspend"] },
-        { "the primary, drained", Request with { Node = "pg01", Drain = true }, SynchronousMode.Availability, ["lock", "suspend", "failover", "synchronous", "drain"] },
-        { "a standby hands over", Request with { HandsOver = true }, SynchronousMode.Availability, ["lock", "suspend", "role", "synchronous"] },
-        { "the primary hands over", Request with { Node = "pg01", HandsOver = true }, SynchronousMode.Availability, ["lock", "suspend", "failover", "role", "synchronous"] },
-        { "the primary hands over, by hand", Request with { Node = "pg01", HandsOver = true }, SynchronousMode.Manual, ["lock", "suspend", "failover"] },
-        { "the primary, drained, by hand", Request with { Node = "pg01", Drain = true }, SynchronousMode.Manual, ["lock", "suspend", "failover", "drain"] },
+        {
+            "the primary, drained", Request with { Node = "pg01", Drain = true }, SynchronousMode.Availability,
+            ["lock", "suspend", "failover", "synchronous", "drain"]
+        },
+        {
+            "a standby hands over", Request with { HandsOver = true }, SynchronousMode.Availability,
+            ["lock", "suspend", "role", "synchronous"]
+        },
+        {
+            "the primary hands over", Request with { Node = "pg01", HandsOver = true }, SynchronousMode.Availability,
+            ["lock", "suspend", "failover", "role", "synchronous"]
+        },
+        {
+            "the primary hands over, by hand", Request with { Node = "pg01", HandsOver = true }, SynchronousMode.Manual,
+            ["lock", "suspend", "failover"]
+        },
+        {
+            "the primary, drained, by hand", Request with { Node = "pg01", Drain = true }, SynchronousMode.Manual,
+            ["lock", "suspend", "failover", "drain"]
+        },
     };
 
     [Theory]
@@ -36,27 +51,44 @@ public sealed class NodeSuspensionPlanTests
         Assert.NotEmpty(plan.Steps.Single(s => s.Name == "suspend").Undo);
     }
 
-    public static IEnumerable<ITheoryDataRow> Policies => new TheoryData<string, Func<ClusterView, ClusterView>, string, SynchronousMode, int, bool>
-    {
-        { "another is left", v => v, "pg03", SynchronousMode.Availability, 1, true },
-        { "two are asked for", v => v, "pg03", SynchronousMode.Availability, 2, false },
-        { "protection", v => v, "pg03", SynchronousMode.Protection, 2, false },
-        { "nobody is asked for", v => v.Down("pg02"), "pg03", SynchronousMode.Performance, 1, true },
-        { "the other is down", v => v.Down("pg02"), "pg03", SynchronousMode.Availability, 1, false },
-        { "the other is silent", v => v.Silent("pg02"), "pg03", SynchronousMode.Availability, 1, false },
-        { "the other never leads", v => v.With("pg02", n => n with { NoFailover = true }), "pg03", SynchronousMode.Availability, 1, false },
-        { "the other is out of service too", v => v.With("pg02", n => n with { Suspended = "suspended by bob@db: x" }), "pg03", SynchronousMode.Availability, 1, false },
-        { "by hand, another is named", v => v, "pg03", SynchronousMode.Manual, 1, true },
-        { "by hand, no other is named", v => v.Server("pg01", s => s with { SynchronousStandbyNames = "FIRST 1 (pg03)" }), "pg03", SynchronousMode.Manual, 1, false },
-        { "by hand, any", v => v.Server("pg01", s => s with { SynchronousStandbyNames = "ANY 1 (*)" }), "pg03", SynchronousMode.Manual, 1, true },
-        { "by hand, nobody is named", v => v.Server("pg01", s => s with { SynchronousStandbyNames = "" }).Down("pg02"), "pg03", SynchronousMode.Manual, 1, true },
-        { "drained, one is left for the new primary", v => v, "pg01", SynchronousMode.Availability, 1, true },
-        { "drained, none is left for the new primary", v => v.Down("pg03"), "pg01", SynchronousMode.Availability, 1, false },
-    };
+    public static IEnumerable<ITheoryDataRow> Policies =>
+        new TheoryData<string, Func<ClusterView, ClusterView>, string, SynchronousMode, int, bool>
+        {
+            { "another is left", v => v, "pg03", SynchronousMode.Availability, 1, true },
+            { "two are asked for", v => v, "pg03", SynchronousMode.Availability, 2, false },
+            { "protection", v => v, "pg03", SynchronousMode.Protection, 2, false },
+            { "nobody is asked for", v => v.Down("pg02"), "pg03", SynchronousMode.Performance, 1, true },
+            { "the other is down", v => v.Down("pg02"), "pg03", SynchronousMode.Availability, 1, false },
+            { "the other is silent", v => v.Silent("pg02"), "pg03", SynchronousMode.Availability, 1, false },
+            {
+                "the other never leads", v => v.With("pg02", n => n with { NoFailover = true }), "pg03", SynchronousMode.Availability, 1,
+                false
+            },
+            {
+                "the other is out of service too", v => v.With("pg02", n => n with { Suspended = "suspended by bob@db: x" }), "pg03",
+                SynchronousMode.Availability, 1, false
+            },
+            { "by hand, another is named", v => v, "pg03", SynchronousMode.Manual, 1, true },
+            {
+                "by hand, no other is named", v => v.Server("pg01", s => s with { SynchronousStandbyNames = "FIRST 1 (pg03)" }), "pg03",
+                SynchronousMode.Manual, 1, false
+            },
+            {
+                "by hand, any", v => v.Server("pg01", s => s with { SynchronousStandbyNames = "ANY 1 (*)" }), "pg03",
+                SynchronousMode.Manual, 1, true
+            },
+            {
+                "by hand, nobody is named", v => v.Server("pg01", s => s with { SynchronousStandbyNames = "" }).Down("pg02"), "pg03",
+                SynchronousMode.Manual, 1, true
+            },
+            { "drained, one is left for the new primary", v => v, "pg01", SynchronousMode.Availability, 1, true },
+            { "drained, none is left for the new primary", v => v.Down("pg03"), "pg01", SynchronousMode.Availability, 1, false },
+        };
 
     [Theory]
     [MemberData(nameof(Policies))]
-    internal void A_node_that_the_policy_needs_stays_unless_forced(string what, Func<ClusterView, ClusterView> change, string node, SynchronousMode mode, int standbys, bool may)
+    internal void A_node_that_the_policy_needs_stays_unless_forced(
+        string what, Func<ClusterView, ClusterView> change, string node, SynchronousMode mode, int standbys, bool may)
     {
         var request = Request with { Node = node, Drain = node == "pg01" };
         var view = change(SampleView.Sound());
@@ -73,18 +105,24 @@ public sealed class NodeSuspensionPlanTests
         }
     }
 
-    public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, NodeSuspensionRequest, Reason>
-    {
-        { "unknown", v => v, Request with { Node = "pg09" }, Reason.NodeNotFound },
-        { "no quorum", v => v with { Store = v.Store with { HasQuorum = false } }, Request, Reason.NoQuorum },
-        { "locked", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("bob@db", "x")) }, Request, Reason.LockHeld },
-        { "silent, to be drained", v => v.Silent("pg03"), Request with { Drain = true }, Reason.AgentUnreachable },
-        { "nobody could take over", v => v.With("pg02", n => n with { NoFailover = true }).With("pg03", n => n with { NoFailover = true }), Request with { Node = "pg01", Drain = true }, Reason.NoEligibleCandidate },
-    };
+    public static IEnumerable<ITheoryDataRow> Refusals =>
+        new TheoryData<string, Func<ClusterView, ClusterView>, NodeSuspensionRequest, Reason>
+        {
+            { "unknown", v => v, Request with { Node = "pg09" }, Reason.NodeNotFound },
+            { "no quorum", v => v with { Store = v.Store with { HasQuorum = false } }, Request, Reason.NoQuorum },
+            { "locked", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("bob@db", "x")) }, Request, Reason.LockHeld },
+            { "silent, to be drained", v => v.Silent("pg03"), Request with { Drain = true }, Reason.AgentUnreachable },
+            {
+                "nobody could take over",
+                v => v.With("pg02", n => n with { NoFailover = true }).With("pg03", n => n with { NoFailover = true }),
+                Request with { Node = "pg01", Drain = true }, Reason.NoEligibleCandidate
+            },
+        };
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void A_check_that_says_no_has_its_reason(string what, Func<ClusterView, ClusterView> change, NodeSuspensionRequest request, Reason reason)
+    internal void A_check_that_says_no_has_its_reason(
+        string what, Func<ClusterView, ClusterView> change, NodeSuspensionRequest request, Reason reason)
     {
         var plan = Assess(change(SampleView.Sound()), request, SynchronousMode.Availability);
 
@@ -111,7 +149,9 @@ public sealed class NodeSuspensionPlanTests
     public void The_only_node_has_nobody_to_hand_over_to()
     {
         var view = SampleView.Sound();
-        var plan = Assess(view with { Nodes = [.. view.Nodes.Where(n => n.Name == "pg01")] }, Request with { Node = "pg01", HandsOver = true }, SynchronousMode.Availability);
+        var plan = Assess(
+            view with { Nodes = [.. view.Nodes.Where(n => n.Name == "pg01")] }, Request with { Node = "pg01", HandsOver = true },
+            SynchronousMode.Availability);
 
         Assert.Null(plan.Refusal);
         Assert.Empty(plan.Steps);
@@ -139,10 +179,13 @@ public sealed class NodeSuspensionPlanTests
 
     [Fact]
     public void A_list_that_names_the_node_by_hand_is_warned_about() =>
-        Assert.Contains(Assess(SampleView.Sound(), Request, SynchronousMode.Manual).Checks, c => c is { Name: "ManualList", Status: CheckStatus.Warning });
+        Assert.Contains(
+            Assess(SampleView.Sound(), Request, SynchronousMode.Manual).Checks,
+            c => c is { Name: "ManualList", Status: CheckStatus.Warning });
 
     private static OperationPlan Assess(ClusterView view, NodeSuspensionRequest request, SynchronousMode mode, int standbys = 1) =>
         Unit.Plans.Of(view, request, Config(mode, standbys));
 
-    private static ClusterConfig Config(SynchronousMode mode, int standbys) => new() { Name = "test", Synchronous = new SynchronousConfig { Mode = mode, Standbys = standbys } };
+    private static ClusterConfig Config(SynchronousMode mode, int standbys) =>
+        new() { Name = "test", Synchronous = new SynchronousConfig { Mode = mode, Standbys = standbys } };
 }

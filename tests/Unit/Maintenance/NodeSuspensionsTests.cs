@@ -13,7 +13,9 @@ public sealed class NodeSuspensionsTests
     [Theory]
     [InlineData(-1L)]
     [InlineData(TimeSpan.TicksPerDay + 1)]
-    public void Nobody_waits_longer_than_a_day(long ticks) => Assert.Equal(Reason.InvalidArgument, Assert.Throws<PgClusterException>(() => NodeSuspensions.Verify(Drain(ticks))).Reason);
+    public void Nobody_waits_longer_than_a_day(long ticks) =>
+        Assert.Equal(Reason.InvalidArgument, Assert.Throws<PgClusterException>(() => NodeSuspensions.Verify(Drain(ticks))).Reason);
 
-    private static NodeSuspensionRequest Drain(long ticks) => new() { Node = "pg03", Why = "a new disk", Actor = "ann@db", Drain = true, DrainTimeout = TimeSpan.FromTicks(ticks) };
+    private static NodeSuspensionRequest Drain(long ticks) =>
+        new() { Node = "pg03", Why = "a new disk", Actor = "ann@db", Drain = true, DrainTimeout = TimeSpan.FromTicks(ticks) };
 }

@@ -37,7 +37,14 @@ public sealed class SuspensionTests : IAsyncDisposable
     public async Task An_agent_ends_what_is_over_although_its_lease_has_begun_anew()
     {
         await BeginAsync("ann@desk", TimeSpan.FromHours(2));
-        var node = new NodeSuspension { Cluster = "test", Name = "pg02", Owner = "ann@desk", Since = _time.GetUtcNow(), Until = _time.GetUtcNow().AddHours(2) };
+        var node = new NodeSuspension
+        {
+            Cluster = "test",
+            Name = "pg02",
+            Owner = "ann@desk",
+            Since = _time.GetUtcNow(),
+            Until = _time.GetUtcNow().AddHours(2)
+        };
         await NodeSuspensions.PutAsync(_store, node, TimeSpan.FromHours(2), Token);
         await NodeSuspensions.PutAsync(_store, node with { Name = "pg03", Until = null }, null, Token);
 
@@ -52,7 +59,8 @@ public sealed class SuspensionTests : IAsyncDisposable
         Assert.Null(await Suspension.ReadAsync(_store, Token));
         Assert.Equal(["pg03"], (await NodeSuspensions.ReadAsync(_store, Token)).Keys);
 
-        async Task<ClusterState> RoundAsync() => await (await ClusterState.ReadAsync(_store, Config, Token)).EndOverdueSuspensionsAsync(_store, _time, Token);
+        async Task<ClusterState> RoundAsync() =>
+            await (await ClusterState.ReadAsync(_store, Config, Token)).EndOverdueSuspensionsAsync(_store, _time, Token);
     }
 
     [Fact]
@@ -67,7 +75,9 @@ public sealed class SuspensionTests : IAsyncDisposable
         };
 
         Assert.All(refusals, r => Assert.Equal(Reason.LockHeld, r.Reason));
-        Assert.All(refusals, r => Assert.Contains("ann@desk has suspended test until 2030-01-01 04:00:00Z: disks", r.Message, StringComparison.Ordinal));
+        Assert.All(
+            refusals,
+            r => Assert.Contains("ann@desk has suspended test until 2030-01-01 04:00:00Z: disks", r.Message, StringComparison.Ordinal));
         Assert.Equal(anns, await Suspension.ReadAsync(_store, Token));
 
         var bobs = await BeginAsync("bob@cron", TimeSpan.FromMinutes(10), force: true);
@@ -151,5 +161,6 @@ public sealed class SuspensionTests : IAsyncDisposable
     private Task<ClusterSuspension> BeginAsync(string owner, TimeSpan length, bool force = false) =>
         Suspension.BeginAsync(_store, Config, owner, "disks", length, force, _time, Token);
 
-    private Task<ClusterSuspension?> EndAsync(string actor, bool force = false) => Suspension.EndAsync(_store, Config, actor, force, _time, Token);
+    private Task<ClusterSuspension?> EndAsync(string actor, bool force = false) =>
+        Suspension.EndAsync(_store, Config, actor, force, _time, Token);
 }

@@ -6,7 +6,8 @@ namespace PgCluster.Tests.Unit.Membership;
 
 public sealed class FirstStartRuleTests
 {
-    // Each node: what its directory holds (c cluster, e empty, o other, u unknown), its role (p, s), its system identifier, and * when it was found running; "-" has not reported.
+    // Each node: what its directory holds (c cluster, e empty, o other, u unknown), its role (p, s), its system identifier, and * when it
+    // was found running; "-" has not reported.
     [Theory]
     [InlineData("cp1", "cs1", null)]
     [InlineData("cp1", "e", null)]
@@ -23,14 +24,22 @@ public sealed class FirstStartRuleTests
     [InlineData("u", "cs1", "what the data directory of pg01 holds is not clear")]
     public void Agents_begin_only_when_nothing_is_in_doubt(string first, string second, string? why) => Assert.Equal(
         why,
-        FirstStartRule.WhyWait(ConfigTexts.Load(ConfigTexts.ThreeNodes).Config, [.. new[] { Report("pg01", first), Report("pg02", second) }.OfType<NodeReport>()]));
+        FirstStartRule.WhyWait(
+            ConfigTexts.Load(ConfigTexts.ThreeNodes).Config,
+            [.. new[] { Report("pg01", first), Report("pg02", second) }.OfType<NodeReport>()]));
 
     private static NodeReport? Report(string name, string text) => text == "-" ? null : new NodeReport(
         name,
         new PostgresStatus
         {
             State = NodeState.Stopped,
-            Data = text[0] switch { 'c' => DataDirectoryState.Cluster, 'e' => DataDirectoryState.Empty, 'o' => DataDirectoryState.Other, _ => DataDirectoryState.Unknown },
+            Data = text[0] switch
+            {
+                'c' => DataDirectoryState.Cluster,
+                'e' => DataDirectoryState.Empty,
+                'o' => DataDirectoryState.Other,
+                _ => DataDirectoryState.Unknown
+            },
             Role = text.Length < 2 ? NodeRole.Unknown : text[1] == 'p' ? NodeRole.Primary : NodeRole.Standby,
             SystemIdentifier = text.Length > 2 ? text[2..3] : null,
         },

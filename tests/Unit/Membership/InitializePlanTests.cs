@@ -29,8 +29,10 @@ public sealed class InitializePlanTests
     public void A_standby_that_streams_otherwise_than_configured_is_renamed_by_a_reload(string what, string streamsAs, string upstream)
     {
         var standby = Standby() with { StreamsAs = streamsAs };
-        var primary = With(Primary(), s => s with { Standbys = [new ReplicationPeer(streamsAs, "streaming", SyncState.Async, null, null, null)] });
-        var plan = Plans.Of(Facts(primary, standby with { Server = standby.Server with { UpstreamAddress = upstream } }), new InitializeRequest());
+        var primary = With(
+            Primary(), s => s with { Standbys = [new ReplicationPeer(streamsAs, "streaming", SyncState.Async, null, null, null)] });
+        var plan = Plans.Of(
+            Facts(primary, standby with { Server = standby.Server with { UpstreamAddress = upstream } }), new InitializeRequest());
 
         Assert.Equal("pg02", plan.Steps.Single(s => s.Name == "names").Node);
         Assert.Equal(CheckStatus.Passed, plan.Checks.Single(c => c.Name == "NoCascade").Status);
@@ -40,7 +42,10 @@ public sealed class InitializePlanTests
     public static IEnumerable<ITheoryDataRow> Objections => new TheoryData<string, CheckStatus, InitializeFacts>
     {
         { "StoreQuorum", CheckStatus.Failed, Facts(Primary(), Standby()) with { Store = new StoreHealth(false, 0, []) } },
-        { "NotInitialized", CheckStatus.Failed, Facts(Primary(), Standby()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") } },
+        {
+            "NotInitialized", CheckStatus.Failed,
+            Facts(Primary(), Standby()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") }
+        },
         { "NotInitialized", CheckStatus.Failed, Facts(Primary(), Standby()) with { LastLeader = new LastLeader("pg01", 1, "t") } },
         { "NotInitialized", CheckStatus.Failed, Facts(Primary(), Standby()) with { Leader = new LeaderRecord("pg01", 1, "t") } },
         { "AgentAnswers", CheckStatus.Failed, Facts(Primary(), null) },
@@ -53,22 +58,40 @@ public sealed class InitializePlanTests
         { "StandbyStreams", CheckStatus.Failed, Facts(Primary(), With(Standby(), s => s with { State = NodeState.Stopped })) },
         { "StandbyStreams", CheckStatus.Failed, Facts(Primary(), With(Standby(), s => s with { Timeline = 2 })) },
         { "StreamingNames", CheckStatus.Failed, Facts(Primary(), Standby() with { StreamsAs = "walreceiver", VersionNumber = 120020 }) },
-        { "SynchronousNames", CheckStatus.Failed, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "walreceiver" }), Standby() with { StreamsAs = "walreceiver" }) },
-        { "SynchronousNames", CheckStatus.Failed, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "ANY 2 (pg02, x)" }), Standby()) },
-        { "SynchronousNames", CheckStatus.Warning, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "ANY 1 (pg02, x)" }), Standby()) },
+        {
+            "SynchronousNames", CheckStatus.Failed,
+            Facts(With(Primary(), s => s with { SynchronousStandbyNames = "walreceiver" }), Standby() with { StreamsAs = "walreceiver" })
+        },
+        {
+            "SynchronousNames", CheckStatus.Failed,
+            Facts(With(Primary(), s => s with { SynchronousStandbyNames = "ANY 2 (pg02, x)" }), Standby())
+        },
+        {
+            "SynchronousNames", CheckStatus.Warning,
+            Facts(With(Primary(), s => s with { SynchronousStandbyNames = "ANY 1 (pg02, x)" }), Standby())
+        },
         { "TargetSynchronous", CheckStatus.Warning, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "pg02" }), Standby()) },
         { "TargetSynchronous", CheckStatus.Failed, Facts(Primary(), With(Standby(), s => s with { SynchronousStandbyNames = "pg02" })) },
         { "MemberSlots", CheckStatus.Failed, Facts(Primary(), With(Standby(), s => s with { UpstreamSlot = "old" })) },
         { "MemberSlots", CheckStatus.Failed, Facts(WithSlots(Primary(), "pg02") with { MaxReplicationSlots = 1 }, Standby()) },
         { "UndeclaredSlots", CheckStatus.Warning, Facts(WithSlots(Primary(), "barman"), Standby()) },
-        { "CanBeCopied", CheckStatus.Warning, Facts(Primary() with { Server = Primary().Server with { CopyObstacle = "a mount point" } }, Standby()) },
+        {
+            "CanBeCopied", CheckStatus.Warning,
+            Facts(Primary() with { Server = Primary().Server with { CopyObstacle = "a mount point" } }, Standby())
+        },
         { "AgentRights", CheckStatus.Warning, Facts(Primary() with { MissingRights = ["pg_checkpoint"] }, Standby()) },
         { "CanBeRewound", CheckStatus.Warning, Facts(Primary() with { CanBeRewound = false }, Standby()) },
         { "ReplicationLimits", CheckStatus.Failed, Facts(Primary(), Standby() with { MaxWalSenders = 0 }) },
         { "ReplicationLimits", CheckStatus.Warning, Facts(Primary() with { MaxWalSenders = 2 }, Standby()) },
         { "ReplicationLimits", CheckStatus.Warning, Facts(Primary() with { MaxReplicationSlots = 0 }, Standby()) },
-        { "ReplicationAccess", CheckStatus.Failed, Facts(Primary() with { Links = [new SurveyedLink("pg02", "28000 no entry", null)] }, Standby()) },
-        { "ReplicationAccess", CheckStatus.Failed, Facts(Primary(), Standby() with { Links = [new SurveyedLink("pg01", null, "28P01 wrong password")] }) },
+        {
+            "ReplicationAccess", CheckStatus.Failed,
+            Facts(Primary() with { Links = [new SurveyedLink("pg02", "28000 no entry", null)] }, Standby())
+        },
+        {
+            "ReplicationAccess", CheckStatus.Failed,
+            Facts(Primary(), Standby() with { Links = [new SurveyedLink("pg01", null, "28P01 wrong password")] })
+        },
         { "NoCascade", CheckStatus.Warning, Facts(Primary(), With(Standby(), s => s with { UpstreamAddress = "10.0.0.9:5432" })) },
         { "ServiceLetsGo", CheckStatus.Warning, Facts(Primary() with { Service = "postgresql@16-main.service" }, Standby()) },
         { "ServerCanStart", CheckStatus.Failed, Facts(Primary(), Standby() with { NextStart = new(["no such file"], [], null, null) }) },
@@ -80,7 +103,8 @@ public sealed class InitializePlanTests
 
     [Theory]
     [MemberData(nameof(Objections))]
-    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(string name, CheckStatus status, InitializeFacts facts)
+    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(
+        string name, CheckStatus status, InitializeFacts facts)
     {
         var plan = Plans.Of(facts, new InitializeRequest());
 
@@ -94,15 +118,25 @@ public sealed class InitializePlanTests
     [Fact]
     public void The_list_that_would_do_is_in_the_remedy()
     {
-        var plan = Plans.Of(Facts(With(Primary(), s => s with { SynchronousStandbyNames = "walreceiver" }), Standby() with { StreamsAs = "walreceiver" }), new InitializeRequest());
+        var plan = Plans.Of(
+            Facts(With(Primary(), s => s with { SynchronousStandbyNames = "walreceiver" }), Standby() with { StreamsAs = "walreceiver" }),
+            new InitializeRequest());
 
-        Assert.Contains("ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (\"walreceiver\", \"pg02\")'", plan.Checks.Single(c => c.Name == "SynchronousNames").Remedy, StringComparison.Ordinal);
+        Assert.Contains(
+            "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (\"walreceiver\", \"pg02\")'",
+            plan.Checks.Single(c => c.Name == "SynchronousNames").Remedy, StringComparison.Ordinal);
     }
 
     [Fact]
     public void A_node_without_a_server_gets_a_copy_afterwards()
     {
-        var plan = Plans.Of(Facts(Primary(), new NodeSurvey { Server = new PostgresStatus { State = NodeState.Unknown, Data = DataDirectoryState.Empty, SystemIdentifier = "7001" }, AgentVersion = "1" }), new InitializeRequest());
+        var plan = Plans.Of(
+            Facts(Primary(), new NodeSurvey
+            {
+                Server = new PostgresStatus { State = NodeState.Unknown, Data = DataDirectoryState.Empty, SystemIdentifier = "7001" },
+                AgentVersion = "1"
+            }),
+            new InitializeRequest());
 
         Assert.NotEmpty(plan.Steps);
         Assert.Equal(CheckStatus.Warning, plan.Checks.Single(c => c.Name == "StandbyStreams").Status);
@@ -111,14 +145,18 @@ public sealed class InitializePlanTests
     [Fact]
     public void A_standby_that_streams_from_another_one_is_named_before_it_is_led_to_the_primary()
     {
-        var third = new SurveyedNode(Config.Nodes[1] with { Name = "pg03", Host = "10.0.0.3" }, With(Standby(), s => s with { UpstreamAddress = "10.0.0.2:5432" }) with { StreamsAs = "pg03" }, "");
-        var primary = With(Primary(), s => s with { Standbys = [new ReplicationPeer("pg02", "streaming", SyncState.Async, null, null, null)] });
+        var third = new SurveyedNode(
+            Config.Nodes[1] with { Name = "pg03", Host = "10.0.0.3" },
+            With(Standby(), s => s with { UpstreamAddress = "10.0.0.2:5432" }) with { StreamsAs = "pg03" }, "");
+        var primary = With(
+            Primary(), s => s with { Standbys = [new ReplicationPeer("pg02", "streaming", SyncState.Async, null, null, null)] });
         var facts = Facts(primary, Standby());
         var plan = Plans.Of(facts with { Nodes = [.. facts.Nodes, third] }, new InitializeRequest());
 
         var check = plan.Checks.Single(c => c.Name == "NoCascade");
         Assert.Equal(CheckStatus.Warning, check.Status);
-        Assert.Equal("pg03 streams from 10.0.0.2:5432 and not from the primary: from now on every node streams from pg01 itself", check.Evidence);
+        Assert.Equal(
+            "pg03 streams from 10.0.0.2:5432 and not from the primary: from now on every node streams from pg01 itself", check.Evidence);
         Assert.Equal("pg03", plan.Steps.Single(s => s.Name == "names").Node);
     }
 
@@ -131,7 +169,8 @@ public sealed class InitializePlanTests
         Assert.Equal([new FormerSlot("pg01", null), new FormerSlot("repmgr_slot_2", "pg02")], AdoptedSlots.Find(facts));
         Assert.Contains(Plans.Of(facts, new InitializeRequest()).Steps, s => s.Name == "slots");
         Assert.Empty(AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new RejoinConfig { Slots = false } } }));
-        Assert.Empty(AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new() { ExternalSlots = ["pg01", "repmgr_slot_2"] } } }));
+        Assert.Empty(
+            AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new() { ExternalSlots = ["pg01", "repmgr_slot_2"] } } }));
     }
 
     private static NodeSurvey WithSlots(NodeSurvey survey, params string[] names) =>
@@ -146,7 +185,14 @@ public sealed class InitializePlanTests
 
     private static NodeSurvey Primary() => new()
     {
-        Server = new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1, SystemIdentifier = "7001", Data = DataDirectoryState.Cluster },
+        Server = new PostgresStatus
+        {
+            State = NodeState.Running,
+            Role = NodeRole.Primary,
+            Timeline = 1,
+            SystemIdentifier = "7001",
+            Data = DataDirectoryState.Cluster
+        },
         VersionNumber = 150003,
         NextStart = new([], [], null, null),
         StartedAt = DateTimeOffset.UnixEpoch,
@@ -156,7 +202,9 @@ public sealed class InitializePlanTests
         AgentVersion = "1",
     };
 
-    private static NodeSurvey Standby() => With(Primary(), s => s with { Role = NodeRole.Standby, UpstreamAddress = "10.0.0.1:5432" }) with { StreamsAs = "pg02" };
+    private static NodeSurvey Standby() =>
+        With(Primary(), s => s with { Role = NodeRole.Standby, UpstreamAddress = "10.0.0.1:5432" }) with { StreamsAs = "pg02" };
 
-    private static NodeSurvey With(NodeSurvey survey, Func<PostgresStatus, PostgresStatus> change) => survey with { Server = change(survey.Server) };
+    private static NodeSurvey With(NodeSurvey survey, Func<PostgresStatus, PostgresStatus> change) =>
+        survey with { Server = change(survey.Server) };
 }

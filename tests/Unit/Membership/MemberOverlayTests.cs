@@ -6,7 +6,8 @@ namespace PgCluster.Tests.Unit.Membership;
 
 public sealed class MemberOverlayTests
 {
-    private static readonly MemberRecord New = new() { Host = "10.0.0.9", Agent = "10.0.0.9:8432", Http = "10.0.0.9:8008", DataDirectory = "/data" };
+    private static readonly MemberRecord New =
+        new() { Host = "10.0.0.9", Agent = "10.0.0.9:8432", Http = "10.0.0.9:8008", DataDirectory = "/data" };
 
     private static ClusterConfig File => ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
 
@@ -16,13 +17,16 @@ public sealed class MemberOverlayTests
     [Fact]
     public void A_member_that_no_file_has_follows_those_of_the_file()
     {
-        var config = MemberOverlay.Apply(File, With(("pg09", New with { Agent = "10.0.0.9:8431" }), ("pg05", New with { Port = 5433, Weight = 3, NoFailover = true, FailureDomain = "z", LogFile = "/log" })));
+        var config = MemberOverlay.Apply(File, With(
+            ("pg09", New with { Agent = "10.0.0.9:8431" }),
+            ("pg05", New with { Port = 5433, Weight = 3, NoFailover = true, FailureDomain = "z", LogFile = "/log" })));
 
         Assert.Equal(["pg01", "pg02", "pg05", "pg09"], config.Nodes.Select(n => n.Name));
         Assert.Equal(
             new NodeConfig
             {
-                Name = "pg05", Host = "10.0.0.9", Port = 5433, Agent = new HostPort("10.0.0.9", 8432), Http = new HostPort("10.0.0.9", 8008), DataDirectory = "/data",
+                Name = "pg05", Host = "10.0.0.9", Port = 5433, Agent = new HostPort("10.0.0.9", 8432),
+                Http = new HostPort("10.0.0.9", 8008), DataDirectory = "/data",
                 Weight = 3, NoFailover = true, FailureDomain = "z", LogFile = "/log",
             },
             config.Nodes[2]);
@@ -52,9 +56,14 @@ public sealed class MemberOverlayTests
         var file = File with { Nodes = [File.Nodes[0], before] };
 
         Assert.Equal(before with { Weight = 9 }, MemberOverlay.Apply(file, With(("pg02", new MemberRecord { Weight = 9 }))).Nodes[1]);
-        Assert.Equal(before with { FailureDomain = "" }, MemberOverlay.Apply(file, With(("pg02", new MemberRecord { FailureDomain = "" }))).Nodes[1]);
-        Assert.Equal(before with { NoFailover = true }, MemberOverlay.Apply(file, With(("pg02", new MemberRecord { NoFailover = true }))).Nodes[1]);
-        Assert.Equal(before with { Host = "h", Port = 1 }, MemberOverlay.Apply(file, With(("pg02", new MemberRecord { Host = "h", Port = 1 }))).Nodes[1]);
+        Assert.Equal(
+            before with { FailureDomain = "" },
+            MemberOverlay.Apply(file, With(("pg02", new MemberRecord { FailureDomain = "" }))).Nodes[1]);
+        Assert.Equal(
+            before with { NoFailover = true }, MemberOverlay.Apply(file, With(("pg02", new MemberRecord { NoFailover = true }))).Nodes[1]);
+        Assert.Equal(
+            before with { Host = "h", Port = 1 },
+            MemberOverlay.Apply(file, With(("pg02", new MemberRecord { Host = "h", Port = 1 }))).Nodes[1]);
         Assert.Equal(file, MemberOverlay.Apply(file, With(("pg02", new MemberRecord()))));
     }
 
@@ -69,12 +78,23 @@ public sealed class MemberOverlayTests
 
     [Fact]
     public void A_pooler_that_the_agent_beside_it_keeps_goes_with_its_address() => Assert.Equal(
-        new HostPort("10.0.0.1", 9), MemberOverlay.Apply(File, With(("pg01", new MemberRecord { Agent = "10.0.0.1:9" }))).Poolers[0].Keeper);
+        new HostPort("10.0.0.1", 9),
+        MemberOverlay.Apply(File, With(("pg01", new MemberRecord { Agent = "10.0.0.1:9" }))).Poolers[0].Keeper);
 
     [Fact]
     public void A_record_reads_back_as_it_was_written()
     {
-        var record = New with { Port = 1, LogFile = "l", FailureDomain = "z", Weight = -1, NoFailover = false, Removed = true, StopServer = true, By = "me@here" };
+        var record = New with
+        {
+            Port = 1,
+            LogFile = "l",
+            FailureDomain = "z",
+            Weight = -1,
+            NoFailover = false,
+            Removed = true,
+            StopServer = true,
+            By = "me@here"
+        };
 
         Assert.Equal(record, MemberRecord.FromJson(record.ToJson()));
         Assert.Equal(new MemberRecord(), MemberRecord.FromJson("{}"));
@@ -125,18 +145,24 @@ public sealed class MemberOverlayTests
 
     [Fact]
     public void Of_two_at_one_address_the_earlier_stays() => Assert.Equal(
-        ["a"], MemberRule.Refused(File, Members.From([new StoreEntry("/members/a", New.ToJson(), 9, 9, 1), new StoreEntry("/members/b", New.ToJson(), 5, 5, 1)])).Keys);
+        ["a"], MemberRule.Refused(
+            File,
+            Members.From([new StoreEntry("/members/a", New.ToJson(), 9, 9, 1), new StoreEntry("/members/b", New.ToJson(), 5, 5, 1)])).Keys);
 
     [Theory]
     [InlineData("/own", "/own.txt", "/new", "/new.log", "/own", "/own.txt")]
     [InlineData("/own", "", "/used", "/home/.profile", "/used", "")]
     [InlineData("", "", "/new", "/new.log", "/new", "/new.log")]
-    public void An_agent_takes_its_paths_from_its_own_file(string ownData, string ownLog, string data, string log, string expectedData, string expectedLog)
+    public void An_agent_takes_its_paths_from_its_own_file(
+        string ownData, string ownLog, string data, string log, string expectedData, string expectedLog)
     {
         NodeConfig At(string directory, string file) => File.Nodes[0] with { DataDirectory = directory, LogFile = file };
 
-        Assert.Equal(At(expectedData, expectedLog), MemberRule.WithOwnPaths(File with { Nodes = [At(ownData, ownLog)] }, At(data, log), directory => directory == "/used"));
+        Assert.Equal(
+            At(expectedData, expectedLog),
+            MemberRule.WithOwnPaths(File with { Nodes = [At(ownData, ownLog)] }, At(data, log), directory => directory == "/used"));
     }
 
-    private static Members With(params (string Name, MemberRecord Record)[] members) => new(members.ToDictionary(m => m.Name, m => m.Record), 1);
+    private static Members With(params (string Name, MemberRecord Record)[] members) =>
+        new(members.ToDictionary(m => m.Name, m => m.Record), 1);
 }

@@ -46,7 +46,8 @@ public sealed class MembershipPlanTests
 
     [Theory]
     [MemberData(nameof(Slips))]
-    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, AddNodeRequest request) => Refused(Plans.Of(Facts(), request), check, reason);
+    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, AddNodeRequest request) =>
+        Refused(Plans.Of(Facts(), request), check, reason);
 
     [Theory]
     [InlineData("pg02", false, "none", true)]
@@ -65,7 +66,11 @@ public sealed class MembershipPlanTests
 
     [Fact]
     public void Whoever_leads_is_not_removed_even_when_its_server_is_down() =>
-        Refused(Plans.Of(Facts() with { View = View("") with { Leader = new LeaderRecord("pg02", 1, "t") } }, new RemoveNodeRequest { Name = "pg02" }), "NotThePrimary", Reason.TargetNotEligible);
+        Refused(
+            Plans.Of(
+                Facts() with { View = View("") with { Leader = new LeaderRecord("pg02", 1, "t") } },
+                new RemoveNodeRequest { Name = "pg02" }),
+            "NotThePrimary", Reason.TargetNotEligible);
 
     [Theory]
     [InlineData("", CheckStatus.Passed)]
@@ -77,7 +82,8 @@ public sealed class MembershipPlanTests
     public void In_mode_manual_a_node_that_the_list_needs_stays(string list, CheckStatus expected)
     {
         var file = File with { Nodes = [.. File.Nodes, MemberOverlay.New("pg03", MembershipChecks.RecordOf(New))!] };
-        var plan = Plans.Of(new MembershipFacts(file, Members.Unread, View(list), Initialized: true), new RemoveNodeRequest { Name = "pg02" });
+        var plan = Plans.Of(
+            new MembershipFacts(file, Members.Unread, View(list), Initialized: true), new RemoveNodeRequest { Name = "pg02" });
 
         Assert.Equal(expected, plan.Checks.Single(c => c.Name == "NotWaitedFor").Status);
     }
@@ -89,15 +95,19 @@ public sealed class MembershipPlanTests
         var two = File with { Synchronous = availability };
         var three = two with { Nodes = [.. File.Nodes, MemberOverlay.New("pg03", MembershipChecks.RecordOf(New))!] };
 
-        var plan = Plans.Of(new MembershipFacts(three, Members.Unread, View(""), Initialized: true), new RemoveNodeRequest { Name = "pg02" });
+        var plan = Plans.Of(
+            new MembershipFacts(three, Members.Unread, View(""), Initialized: true), new RemoveNodeRequest { Name = "pg02" });
         Assert.Equal(["lock", "policy", "remove", "agents"], plan.Steps.Select(s => s.Name));
-        Refused(Plans.Of(new MembershipFacts(two, Members.Unread, View(""), Initialized: true), new RemoveNodeRequest { Name = "pg02" }), "Configuration", Reason.InvalidConfiguration);
+        Refused(
+            Plans.Of(new MembershipFacts(two, Members.Unread, View(""), Initialized: true), new RemoveNodeRequest { Name = "pg02" }),
+            "Configuration", Reason.InvalidConfiguration);
     }
 
     [Fact]
     public void Nothing_changes_without_quorum_management_or_a_primary()
     {
-        Refused(Plans.Of(Facts() with { View = View("") with { Store = new StoreHealth(false, 0, []) } }, New), "StoreQuorum", Reason.NoQuorum);
+        Refused(
+            Plans.Of(Facts() with { View = View("") with { Store = new StoreHealth(false, 0, []) } }, New), "StoreQuorum", Reason.NoQuorum);
         Refused(Plans.Of(Facts() with { Initialized = false }, New), "Initialized", Reason.NotInitialized);
         Refused(Plans.Of(Facts() with { View = View("") with { Nodes = [] } }, New), "OnePrimary", Reason.NoPrimary);
     }
@@ -105,7 +115,9 @@ public sealed class MembershipPlanTests
     [Fact]
     public void A_removed_node_may_come_again()
     {
-        var facts = new MembershipFacts(File, new Members(new Dictionary<string, MemberRecord> { ["pg03"] = new MemberRecord { Removed = true } }, 4), View(""), Initialized: true);
+        var facts = new MembershipFacts(
+            File, new Members(new Dictionary<string, MemberRecord> { ["pg03"] = new MemberRecord { Removed = true } }, 4), View(""),
+            Initialized: true);
 
         Assert.NotEmpty(Plans.Of(facts, New).Steps);
         Assert.Equal(["pg01", "pg02", "pg03"], facts.With("pg03", MembershipChecks.RecordOf(New)).Nodes.Select(n => n.Name));

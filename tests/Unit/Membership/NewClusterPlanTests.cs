@@ -40,9 +40,13 @@ public sealed class NewClusterPlanTests
     [InlineData("", -1, false, "pg01")]
     [InlineData("", 0, true, "pg02")]
     [InlineData("pg02", 0, false, "pg02")]
-    public void The_first_server_is_where_it_was_asked_for_or_weighs_most_of_those_that_may_lead(string asked, int weightOfSecond, bool firstMayNotLead, string chosen)
+    public void The_first_server_is_where_it_was_asked_for_or_weighs_most_of_those_that_may_lead(
+        string asked, int weightOfSecond, bool firstMayNotLead, string chosen)
     {
-        var config = Config with { Nodes = [Config.Nodes[0] with { NoFailover = firstMayNotLead }, Config.Nodes[1] with { Weight = weightOfSecond }] };
+        var config = Config with
+        {
+            Nodes = [Config.Nodes[0] with { NoFailover = firstMayNotLead }, Config.Nodes[1] with { Weight = weightOfSecond }]
+        };
 
         Assert.Equal(chosen, Plans.Of(Facts(Empty(), Empty()) with { Config = config }, Request with { Primary = asked }).To);
     }
@@ -51,7 +55,8 @@ public sealed class NewClusterPlanTests
     public void A_single_node_waits_for_nobody()
     {
         var config = Config with { Nodes = [Config.Nodes[0]], Rejoin = new RejoinConfig { BaseBackup = false } };
-        var plan = Plans.Of(Facts(Empty(), Empty()) with { Config = config, Nodes = [new SurveyedNode(config.Nodes[0], Empty(), "")] }, Request);
+        var plan = Plans.Of(
+            Facts(Empty(), Empty()) with { Config = config, Nodes = [new SurveyedNode(config.Nodes[0], Empty(), "")] }, Request);
 
         Assert.Equal("lead", plan.Steps[^1].Name);
     }
@@ -59,7 +64,10 @@ public sealed class NewClusterPlanTests
     public static IEnumerable<ITheoryDataRow> Objections => new TheoryData<string, CheckStatus, InitializeFacts>
     {
         { "StoreQuorum", CheckStatus.Failed, Facts(Empty(), Empty()) with { Store = new StoreHealth(false, 0, []) } },
-        { "NotInitialized", CheckStatus.Failed, Facts(Empty(), Empty()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") } },
+        {
+            "NotInitialized", CheckStatus.Failed,
+            Facts(Empty(), Empty()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") }
+        },
         { "NotInitialized", CheckStatus.Failed, Facts(Empty(), Empty()) with { LastLeader = new LastLeader("pg01", 1, "t") } },
         { "NotInitialized", CheckStatus.Failed, Facts(Empty(), Empty()) with { Leader = new LeaderRecord("pg01", 1, "t") } },
         { "AgentAnswers", CheckStatus.Failed, Facts(Empty(), null) },
@@ -67,19 +75,36 @@ public sealed class NewClusterPlanTests
         { "EmptyDirectory", CheckStatus.Failed, Facts(Empty(), With(DataDirectoryState.Cluster)) },
         { "EmptyDirectory", CheckStatus.Failed, Facts(With(DataDirectoryState.Other), Empty()) },
         { "EmptyDirectory", CheckStatus.Failed, Facts(Empty(), With(DataDirectoryState.Unknown)) },
-        { "CanBeMade", CheckStatus.Failed, Facts(Empty(), Empty() with { NewServer = new NewServerSurvey(15, "the directory around it is missing") }) },
+        {
+            "CanBeMade", CheckStatus.Failed,
+            Facts(Empty(), Empty() with { NewServer = new NewServerSurvey(15, "the directory around it is missing") })
+        },
         { "OneVersion", CheckStatus.Failed, Facts(Empty(), Empty() with { NewServer = new NewServerSurvey(16, null) }) },
-        { "FirstServer", CheckStatus.Failed, Facts(Empty(), Empty()) with { Config = Config with { Nodes = [.. Config.Nodes.Select(n => n with { NoFailover = true })] } } },
-        { "CopiesAllowed", CheckStatus.Failed, Facts(Empty(), Empty()) with { Config = Config with { Rejoin = new RejoinConfig { BaseBackup = false } } } },
+        {
+            "FirstServer", CheckStatus.Failed,
+            Facts(Empty(), Empty()) with { Config = Config with { Nodes = [.. Config.Nodes.Select(n => n with { NoFailover = true })] } }
+        },
+        {
+            "CopiesAllowed", CheckStatus.Failed,
+            Facts(Empty(), Empty()) with { Config = Config with { Rejoin = new RejoinConfig { BaseBackup = false } } }
+        },
         { "CopiesAllowed", CheckStatus.Failed, Facts(Empty(), Empty()) with { Suspended = true } },
         { "Passwords", CheckStatus.Failed, Facts(Empty(), Empty()) with { Config = Config with { Postgres = new PostgresConfig() } } },
-        { "Passwords", CheckStatus.Warning, Facts(Empty(), Empty()) with { Config = Config with { Postgres = new PostgresConfig(), Nodes = [.. Config.Nodes.Select(n => n with { Host = "127.0.0.1" })] } } },
+        {
+            "Passwords", CheckStatus.Warning,
+            Facts(Empty(), Empty()) with
+            {
+                Config =
+                    Config with { Postgres = new PostgresConfig(), Nodes = [.. Config.Nodes.Select(n => n with { Host = "127.0.0.1" })] }
+            }
+        },
         { "NoOtherManager", CheckStatus.Warning, Facts(Empty() with { ManagerPrograms = ["repmgrd"] }, Empty()) },
     };
 
     [Theory]
     [MemberData(nameof(Objections))]
-    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(string name, CheckStatus status, InitializeFacts facts)
+    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(
+        string name, CheckStatus status, InitializeFacts facts)
     {
         var plan = Plans.Of(facts, Request);
 
@@ -104,9 +129,12 @@ public sealed class NewClusterPlanTests
     [InlineData("", "", "UTF8", 60, Reason.InvalidArgument)]
     [InlineData("", "C", "", 60, Reason.InvalidArgument)]
     [InlineData("", "C", "UTF8", 0, Reason.InvalidArgument)]
-    public void A_request_that_makes_no_sense_is_refused(string primary, string locale, string encoding, int seconds, Reason reason) => Assert.Equal(
-        reason,
-        Assert.Throws<PgClusterException>(() => Plans.Of(Facts(Empty(), Empty()), Request with { Primary = primary, Locale = locale, Encoding = encoding, Timeout = TimeSpan.FromSeconds(seconds) })).Reason);
+    public void A_request_that_makes_no_sense_is_refused(string primary, string locale, string encoding, int seconds, Reason reason) =>
+        Assert.Equal(
+            reason,
+            Assert.Throws<PgClusterException>(() => Plans.Of(
+                Facts(Empty(), Empty()),
+                Request with { Primary = primary, Locale = locale, Encoding = encoding, Timeout = TimeSpan.FromSeconds(seconds) })).Reason);
 
     private static InitializeFacts Facts(NodeSurvey? first, NodeSurvey? second) => new()
     {
@@ -117,5 +145,6 @@ public sealed class NewClusterPlanTests
 
     private static NodeSurvey Empty() => With(DataDirectoryState.Empty) with { NewServer = new NewServerSurvey(15, null) };
 
-    private static NodeSurvey With(DataDirectoryState data) => new() { Server = new PostgresStatus { State = NodeState.Unknown, Data = data, Evidence = "as seen" }, AgentVersion = "1" };
+    private static NodeSurvey With(DataDirectoryState data) =>
+        new() { Server = new PostgresStatus { State = NodeState.Unknown, Data = data, Evidence = "as seen" }, AgentVersion = "1" };
 }

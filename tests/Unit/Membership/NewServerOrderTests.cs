@@ -43,14 +43,18 @@ public sealed class NewServerOrderTests
         var manual = Config with { Synchronous = new() };
 
         Assert.Contains($"{Setting} = 'ANY 1 (\"pg01\", \"pg02\")'", SettingsOf(manual));
-        Assert.DoesNotContain(SettingsOf(manual with { Nodes = [Config.Nodes[0]] }), line => line.StartsWith(Setting, StringComparison.Ordinal));
+        Assert.DoesNotContain(
+            SettingsOf(manual with { Nodes = [Config.Nodes[0]] }), line => line.StartsWith(Setting, StringComparison.Ordinal));
 
-        static IReadOnlyList<string> SettingsOf(ClusterConfig config) => NewServerOrder.For(config, config.Nodes[0], "op", "C", "UTF8").Settings;
+        static IReadOnlyList<string> SettingsOf(ClusterConfig config) =>
+            NewServerOrder.For(config, config.Nodes[0], "op", "C", "UTF8").Settings;
     }
 
     [Fact]
     public void Without_passwords_nobody_is_asked_for_one() =>
-        Assert.All(NewServerAccess.Of(Config with { Postgres = new PostgresConfig() }), line => Assert.EndsWith(" trust", line, StringComparison.Ordinal));
+        Assert.All(
+            NewServerAccess.Of(Config with { Postgres = new PostgresConfig() }),
+            line => Assert.EndsWith(" trust", line, StringComparison.Ordinal));
 
     [Theory]
     [InlineData("127.0.0.1", true)]
@@ -67,14 +71,17 @@ public sealed class NewServerOrderTests
     [InlineData("10.0.0.1", 9, "max_wal_senders = 13", "max_replication_slots = 13")]
     public void Settings_are_what_streaming_needs(string host, int nodes, string one, string other)
     {
-        var config = Config with { Nodes = [.. Enumerable.Range(0, nodes).Select(i => Config.Nodes[0] with { Name = $"pg{i}", Host = host })] };
+        var config =
+            Config with { Nodes = [.. Enumerable.Range(0, nodes).Select(i => Config.Nodes[0] with { Name = $"pg{i}", Host = host })] };
         var order = NewServerOrder.For(config, config.Nodes[0], "id", "C", "UTF8");
 
         Assert.Equal(("id", "C", "UTF8"), (order.Operation, order.Locale, order.Encoding));
         Assert.Equal(NewServerAccess.Of(config), order.Access);
         Assert.Contains(one, order.Settings);
         Assert.Contains(other, order.Settings);
-        Assert.Superset(new HashSet<string> { "port = 5433", "wal_level = replica", "hot_standby = on", "wal_log_hints = on" }, order.Settings.ToHashSet());
+        Assert.Superset(
+            new HashSet<string> { "port = 5433", "wal_level = replica", "hot_standby = on", "wal_log_hints = on" },
+            order.Settings.ToHashSet());
     }
 
     private static PoolerConfig Pooler(string name, string host) => new() { Name = name, Host = host, Keeper = new HostPort(host, 1) };

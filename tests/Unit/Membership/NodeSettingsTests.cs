@@ -58,7 +58,8 @@ public sealed class NodeSettingsTests
 
         Assert.Equal(before with { Weight = 10, By = "me@here" }, NodeSettings.Change(before, MembershipChecks.RecordOf(Heavier)));
         Assert.Equal(before with { FailureDomain = "", NoFailover = false, By = "me@here" },
-            NodeSettings.Change(before, MembershipChecks.RecordOf(new SetNodeRequest { Name = "pg02", FailureDomain = "", NoFailover = false, Actor = "me@here" })));
+            NodeSettings.Change(before, MembershipChecks.RecordOf(
+                new SetNodeRequest { Name = "pg02", FailureDomain = "", NoFailover = false, Actor = "me@here" })));
     }
 
     public static TheoryData<string, Reason, SetNodeRequest> Slips => new()
@@ -70,12 +71,15 @@ public sealed class NodeSettingsTests
 
     [Theory]
     [MemberData(nameof(Slips))]
-    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, SetNodeRequest request) => Refused(Plans.Of(Facts(), request), check, reason);
+    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, SetNodeRequest request) =>
+        Refused(Plans.Of(Facts(), request), check, reason);
 
     [Fact]
     public void Nothing_changes_without_quorum_or_management_and_a_primary_is_not_needed()
     {
-        Refused(Plans.Of(Facts() with { View = View() with { Store = new StoreHealth(false, 0, []) } }, Heavier), "StoreQuorum", Reason.NoQuorum);
+        Refused(
+            Plans.Of(Facts() with { View = View() with { Store = new StoreHealth(false, 0, []) } }, Heavier), "StoreQuorum",
+            Reason.NoQuorum);
         Refused(Plans.Of(Facts() with { Initialized = false }, Heavier), "Initialized", Reason.NotInitialized);
         Refused(Plans.Of(Facts(new MemberRecord { Removed = true }), Heavier), "NodeKnown", Reason.NodeNotFound);
 
@@ -100,7 +104,9 @@ public sealed class NodeSettingsTests
 
     [Fact]
     public void The_last_one_that_may_lead_goes_on_being_it() =>
-        Refused(Plans.Of(Facts(new MemberRecord { NoFailover = true }), new SetNodeRequest { Name = "pg01", NoFailover = true }), "SomebodyMayLead", Reason.NoEligibleCandidate);
+        Refused(
+            Plans.Of(Facts(new MemberRecord { NoFailover = true }), new SetNodeRequest { Name = "pg01", NoFailover = true }),
+            "SomebodyMayLead", Reason.NoEligibleCandidate);
 
     [Fact]
     public void A_node_that_must_not_lead_any_more_is_not_waited_for()
@@ -135,10 +141,28 @@ public sealed class NodeSettingsTests
         Assert.NotEmpty(failed.Remedy);
     }
 
-    private static ClusterConfig Three() => File with { Nodes = [.. File.Nodes, File.Nodes[1] with { Name = "pg03", Host = "10.0.0.3", Agent = new HostPort("10.0.0.3", 8432), Http = new HostPort("10.0.0.3", 8008) }] };
+    private static ClusterConfig Three() =>
+        File with
+        {
+            Nodes =
+            [
+                .. File.Nodes,
+                File.Nodes[1] with
+                {
+                    Name = "pg03",
+                    Host = "10.0.0.3",
+                    Agent = new HostPort("10.0.0.3", 8432),
+                    Http = new HostPort("10.0.0.3", 8008)
+                }
+            ]
+        };
 
     private static MembershipFacts Facts(MemberRecord? pg02 = null, ClusterConfig? file = null) => new(
-        file ?? File, pg02 is null ? new Members(new Dictionary<string, MemberRecord>(), 0) : new Members(new Dictionary<string, MemberRecord> { ["pg02"] = pg02 }, 4), View(), Initialized: true);
+        file ?? File,
+        pg02 is null
+            ? new Members(new Dictionary<string, MemberRecord>(), 0)
+            : new Members(new Dictionary<string, MemberRecord> { ["pg02"] = pg02 }, 4),
+        View(), Initialized: true);
 
     private static ClusterView View(string synchronous = "") => new()
     {

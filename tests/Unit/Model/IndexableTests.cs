@@ -10,7 +10,8 @@ public sealed class IndexableTests
     private static readonly Type[] Requests = [typeof(RestartRequest), typeof(SwitchoverOptions)];
 
     public static TheoryData<string> Lists => [.. typeof(OperationReport).Assembly.GetExportedTypes().Except(Requests)
-        .SelectMany(t => t.GetProperties().Where(p => IsList(p.PropertyType) && p.SetMethod is not null).Select(p => $"{t.FullName}.{p.Name}"))];
+        .SelectMany(
+            t => t.GetProperties().Where(p => IsList(p.PropertyType) && p.SetMethod is not null).Select(p => $"{t.FullName}.{p.Name}"))];
 
     [Fact]
     public void There_are_such_lists() => Assert.Contains("PgCluster.OperationReport.Steps", Lists.Select(l => l.Data));
@@ -23,7 +24,8 @@ public sealed class IndexableTests
         var type = typeof(OperationReport).Assembly.GetType(list[..dot], throwOnError: true)!;
         var property = type.GetProperty(list[(dot + 1)..])!;
         var item = property.PropertyType.GetGenericArguments()[0];
-        var made = GetType().GetMethod(nameof(Made), BindingFlags.NonPublic | BindingFlags.Static)!.MakeGenericMethod(item).Invoke(null, [2])!;
+        var made = GetType().GetMethod(nameof(Made), BindingFlags.NonPublic | BindingFlags.Static)!.MakeGenericMethod(item)
+            .Invoke(null, [2])!;
         Assert.False(IsIndexable(made.GetType()), "the compiler makes lists with an indexer of their own by now");
 
         var instance = RuntimeHelpers.GetUninitializedObject(type);

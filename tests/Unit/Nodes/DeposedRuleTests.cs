@@ -32,7 +32,8 @@ public sealed class DeposedRuleTests
     [InlineData("pg01")]
     [InlineData("pg02")]
     public void A_deposed_primary_that_runs_is_stopped(string? leader) => Assert.Equal(
-        NodeAction.StopDeposed, NodeRule.Decide(Situation(Stopped with { State = NodeState.Starting, Deposed = true, PostmasterPid = 7 }, leader)));
+        NodeAction.StopDeposed,
+        NodeRule.Decide(Situation(Stopped with { State = NodeState.Starting, Deposed = true, PostmasterPid = 7 }, leader)));
 
     private static NodeSituation Situation(PostgresStatus server, string? leader) => new("pg01", server)
     {

@@ -59,5 +59,8 @@ public sealed class FailoverPauseTests
     }
 
     private string[] Requests() =>
-        [.. _keeper.ReceivedCalls().Where(c => c.GetArguments()[0] is string).Select(c => $"{c.GetMethodInfo().Name} {c.GetArguments()[0]}")];
+        [
+            .. _keeper.ReceivedCalls().Where(c => c.GetArguments()[0] is string)
+                .Select(c => $"{c.GetMethodInfo().Name} {c.GetArguments()[0]}")
+        ];
 }

@@ -15,7 +15,8 @@ public sealed class FastShutdownTests
     {
         var (time, server) = (new FakeTimeProvider(), Substitute.For<IPostgresServer>());
         var began = time.GetTimestamp();
-        server.Process.ReadCheckpointProgress().Returns(_ => TimeSpan.FromTicks(Math.Min(time.GetElapsedTime(began).Ticks, Patience.Ticks * 3)).ToString());
+        server.Process.ReadCheckpointProgress()
+            .Returns(_ => TimeSpan.FromTicks(Math.Min(time.GetElapsedTime(began).Ticks, Patience.Ticks * 3)).ToString());
         server.Process.StopAsync(ShutdownMode.Fast, Arg.Any<CancellationToken>()).Returns(async call =>
         {
             await Task.Delay(Timeout.Infinite, call.Arg<CancellationToken>());

@@ -35,8 +35,10 @@ public sealed class FollowedAgentTests : IAsyncDisposable
         _store.WatchAsync(Arg.Any<string>(), Arg.Any<bool>(), Arg.Any<long>(), Arg.Any<CancellationToken>())
             .Returns<IStoreWatch>(_ => throw new PgClusterException(Reason.StoreUnavailable, "no watch here"));
         _node = new NodeSupervisor(
-            _config.Nodes[0], new ClusterMembership(_config, Members.Unread), server, Substitute.For<IDataDirectory>(), _store, Substitute.For<IClusterPeers>(),
-            new HealthWatch(_config, _store, _time, NullLogger<HealthWatch>.Instance), Substitute.For<ILeaderGuard>(), _time, NullLogger<NodeSupervisor>.Instance, "1", "here");
+            _config.Nodes[0], new ClusterMembership(_config, Members.Unread), server, Substitute.For<IDataDirectory>(), _store,
+            Substitute.For<IClusterPeers>(),
+            new HealthWatch(_config, _store, _time, NullLogger<HealthWatch>.Instance), Substitute.For<ILeaderGuard>(), _time,
+            NullLogger<NodeSupervisor>.Instance, "1", "here");
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -69,5 +71,6 @@ public sealed class FollowedAgentTests : IAsyncDisposable
         Assert.Equal(Reason.PlanStale, refused.Reason);
     }
 
-    private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
+    private static NodeConfig Node(string name) =>
+        new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
 }

@@ -13,7 +13,9 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Nodes;
 
-/// <summary>The agent of the standby pg01 in the moment in which its leader's key goes. Its clock stands still: only that can begin a round.</summary>
+/// <summary>
+/// The agent of the standby pg01 in the moment in which its leader's key goes. Its clock stands still: only that can begin a round.
+/// </summary>
 public sealed class LeaderLeftTests
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
@@ -27,19 +29,30 @@ public sealed class LeaderLeftTests
         {
             [StoreKeys.Leader] = new LeaderRecord("pg02", 2, "pg02").ToJson(),
             [StoreKeys.LastLeader] = new LastLeader("pg02", 2, "pg02").ToJson(),
-            [StoreKeys.Nodes + "pg02"] = new NodeReport("pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default).ToJson(),
+            [StoreKeys.Nodes + "pg02"] = new NodeReport(
+                "pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default)
+                .ToJson(),
         };
         var (changes, watching) = (Channel.CreateUnbounded<StoreEvent>(), new TaskCompletionSource<IStoreWatch>());
-        var (watch, store, server, peers) = (Substitute.For<IStoreWatch>(), StoreSubstitute.Create(), Substitute.For<IPostgresServer>(), Substitute.For<IClusterPeers>());
+        var (watch, store, server, peers) =
+            (Substitute.For<IStoreWatch>(), StoreSubstitute.Create(), Substitute.For<IPostgresServer>(), Substitute.For<IClusterPeers>());
         watch.ReadAllAsync(Token).ReturnsForAnyArgs(c => changes.Reader.ReadAllAsync(c.Arg<CancellationToken>()));
-        store.GetAsync(default!, Token).ReturnsForAnyArgs(c => keys.TryGetValue(c.Arg<string>(), out var value) ? new StoreEntry(c.Arg<string>(), value, 1, 1, 1) : null);
+        store.GetAsync(default!, Token).ReturnsForAnyArgs(
+            c => keys.TryGetValue(c.Arg<string>(), out var value) ? new StoreEntry(c.Arg<string>(), value, 1, 1, 1) : null);
         store.ListAsync(default!, Token).ReturnsForAnyArgs(new StoreRange([], 1));
-        store.WatchAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
+        store.WatchAsync(default!, default, default, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
         store.WatchAsync(StoreKeys.Leader, false, Arg.Any<long>(), Arg.Any<CancellationToken>()).Returns(watching.Task);
         server.ProbeAsync(Token).ReturnsForAnyArgs(async c =>
         {
             await Task.Delay(keys.ContainsKey(StoreKeys.Leader) ? 0 : Timeout.Infinite, c.Arg<CancellationToken>());
-            return new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Timeline = 1, Data = DataDirectoryState.Cluster };
+            return new PostgresStatus
+            {
+                State = NodeState.Running,
+                Role = NodeRole.Standby,
+                Timeline = 1,
+                Data = DataDirectoryState.Cluster
+            };
         });
         using var decided = new SemaphoreSlim(0);
         server.Replication.WhenForAnyArgs(s => s.FollowAsync(default!, Token)).Do(_ => decided.Release());
@@ -70,10 +83,20 @@ public sealed class LeaderLeftTests
         var config = new ClusterConfig
         {
             Name = "test",
-            Nodes = [.. Enumerable.Range(1, 3).Select(i => new NodeConfig { Name = $"pg0{i}", Host = $"10.0.0.{i}", Agent = new HostPort($"10.0.0.{i}", 1), Http = new HostPort($"10.0.0.{i}", 2) })],
+            Nodes =
+            [
+                .. Enumerable.Range(1, 3).Select(i => new NodeConfig
+                {
+                    Name = $"pg0{i}",
+                    Host = $"10.0.0.{i}",
+                    Agent = new HostPort($"10.0.0.{i}", 1),
+                    Http = new HostPort($"10.0.0.{i}", 2)
+                })
+            ],
         };
         return new NodeSupervisor(
-            config.Nodes[0], new ClusterMembership(config, Members.Unread), server, Substitute.For<IDataDirectory>(), store, peers, new HealthWatch(config, store, time, NullLogger<HealthWatch>.Instance), new FakeGuard(time),
+            config.Nodes[0], new ClusterMembership(config, Members.Unread), server, Substitute.For<IDataDirectory>(), store, peers,
+            new HealthWatch(config, store, time, NullLogger<HealthWatch>.Instance), new FakeGuard(time),
             time, NullLogger<NodeSupervisor>.Instance, "1", "here");
     }
 }

@@ -18,7 +18,11 @@ public sealed class NodeCommandsTests : IAsyncDisposable
     private static readonly ClusterConfig Config = new()
     {
         Name = "c",
-        Nodes = [.. new[] { "pg01", "pg02" }.Select(name => new NodeConfig { Name = name, Host = name, Agent = new HostPort(name, 8432), Http = new HostPort(name, 8433) })],
+        Nodes =
+        [
+            .. new[] { "pg01", "pg02" }.Select(
+                name => new NodeConfig { Name = name, Host = name, Agent = new HostPort(name, 8432), Http = new HostPort(name, 8433) })
+        ],
     };
 
     private static readonly OperationToken Operation = new("op", "/master/1", 1);
@@ -30,11 +34,14 @@ public sealed class NodeCommandsTests : IAsyncDisposable
 
     public NodeCommandsTests()
     {
-        _store = new FakeLeaderStore(_time) { Lock = new StoreLockState(Operation.LockKey, Operation.LockRevision, new LockHolder("it", "it")) };
+        _store =
+            new FakeLeaderStore(_time) { Lock = new StoreLockState(Operation.LockKey, Operation.LockRevision, new LockHolder("it", "it")) };
         _store.Put(StoreKeys.Operation, new OperationDecision(Operation.Id, DecisionState.Running, "pg01", "pg02").ToJson());
         _agent = new NodeSupervisor(
-            Config.Nodes[0], new ClusterMembership(Config, Members.Unread), _server, Substitute.For<IDataDirectory>(), _store, Substitute.For<IClusterPeers>(),
-            new HealthWatch(Config, _store, _time, NullLogger<HealthWatch>.Instance), new FakeGuard(_time), _time, NullLogger<NodeSupervisor>.Instance, "1", "m");
+            Config.Nodes[0], new ClusterMembership(Config, Members.Unread), _server, Substitute.For<IDataDirectory>(), _store,
+            Substitute.For<IClusterPeers>(),
+            new HealthWatch(Config, _store, _time, NullLogger<HealthWatch>.Instance), new FakeGuard(_time), _time,
+            NullLogger<NodeSupervisor>.Instance, "1", "m");
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -46,14 +53,16 @@ public sealed class NodeCommandsTests : IAsyncDisposable
     {
         var serves = new PostgresStatus
         {
-            State = NodeState.Running, Role = NodeRole.Primary, PostmasterPid = 77, Timeline = 1, Standbys = [new ReplicationPeer("pg02", "streaming", SyncState.Sync, null, null, null)],
+            State = NodeState.Running, Role = NodeRole.Primary, PostmasterPid = 77, Timeline = 1,
+            Standbys = [new ReplicationPeer("pg02", "streaming", SyncState.Sync, null, null, null)],
         };
         _server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(serves, serves with { State = NodeState.Starting });
-        _server.Process.StopAsync(Arg.Is<ShutdownMode>(mode => mode != ShutdownMode.Immediate), Arg.Any<CancellationToken>()).Returns(async call =>
-        {
-            await Task.Delay(Timeout.Infinite, call.Arg<CancellationToken>());
-            return new PostgresShutdown(true, Lsn.Zero, 1);
-        });
+        _server.Process.StopAsync(Arg.Is<ShutdownMode>(mode => mode != ShutdownMode.Immediate), Arg.Any<CancellationToken>())
+            .Returns(async call =>
+            {
+                await Task.Delay(Timeout.Infinite, call.Arg<CancellationToken>());
+                return new PostgresShutdown(true, Lsn.Zero, 1);
+            });
         using (var budget = new CancellationTokenSource())
         {
             var stop = _agent.Commands.StopPrimaryAsync(Operation, "pg02", Expiry, budget.Token);
@@ -76,8 +85,10 @@ public sealed class NodeCommandsTests : IAsyncDisposable
     [Fact]
     public async Task A_full_disk_does_not_keep_a_forgotten_operation_from_being_settled()
     {
-        _server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary, Timeline = 1 });
-        _server.Process.StartAsync(Arg.Any<CancellationToken>()).Returns(Task.FromException(new IOException("No space left on device")), Task.CompletedTask);
+        _server.ProbeAsync(Arg.Any<CancellationToken>())
+            .Returns(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary, Timeline = 1 });
+        _server.Process.StartAsync(Arg.Any<CancellationToken>())
+            .Returns(Task.FromException(new IOException("No space left on device")), Task.CompletedTask);
 
         _agent.Commands.ArmReturnTimer(Operation.Id, null, Expiry);
         await _time.WhenTimerAsync(Expiry);

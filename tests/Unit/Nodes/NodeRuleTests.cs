@@ -38,7 +38,8 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Crashed, "-", "pg01@2", "-", NodeAction.None)]
     [InlineData(NodeRole.Primary, NodeState.Starting, "-", "-", "-", NodeAction.None)]
     [InlineData(NodeRole.Unknown, NodeState.Unknown, "-", "-", "-", NodeAction.None)]
-    internal void While_it_does_not_lead(NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
+    internal void While_it_does_not_lead(
+        NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
         Assert.Equal(expected, NodeRule.Decide(Situation(role, state, leader, last, decision)));
 
     [Theory]
@@ -50,7 +51,8 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg01", "-", NodeAction.Recover)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01", "-", NodeAction.ReleaseLeadership)]
     internal void While_it_leads(NodeRole role, NodeState state, string published, string decision, NodeAction expected) =>
-        Assert.Equal(expected, NodeRule.Decide(Situation(role, state, "pg01@2", "pg01@2", decision) with { HoldsLease = true, PublishedNode = Node(published) }));
+        Assert.Equal(expected, NodeRule.Decide(
+            Situation(role, state, "pg01@2", "pg01@2", decision) with { HoldsLease = true, PublishedNode = Node(published) }));
 
     [Theory]
     // At the agent's start whatever is down comes back as what it may be.
@@ -80,8 +82,11 @@ public sealed class NodeRuleTests
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(stopped));
         Assert.Equal(NodeAction.LeadAgain, NodeRule.Decide(stopped with { OthersHadTheirChance = true }));
-        Assert.Equal(NodeAction.Rejoin, NodeRule.Decide(stopped with { Leader = new LeaderRecord("pg02", 3, "t"), LeaderIsPrimary = true }));
-        Assert.Equal(NodeAction.Start, NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Stopped, "-", "pg02@2", "-") with { StoppedByAgent = true }));
+        Assert.Equal(
+            NodeAction.Rejoin, NodeRule.Decide(stopped with { Leader = new LeaderRecord("pg02", 3, "t"), LeaderIsPrimary = true }));
+        Assert.Equal(
+            NodeAction.Start,
+            NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Stopped, "-", "pg02@2", "-") with { StoppedByAgent = true }));
     }
 
     [Fact]
@@ -98,13 +103,17 @@ public sealed class NodeRuleTests
         Assert.Equal(NodeAction.Follow, NodeRule.Decide(situation));
         Assert.Equal(NodeAction.Follow, NodeRule.Decide(situation with { Stranded = true }));
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { LeaderStreams = false }));
-        Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { Locked = true, Decision = new OperationDecision("1", DecisionState.Running, "pg01", "pg02") }));
-        Assert.Equal(NodeAction.None, NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Crashed, "pg02@3", "pg02@3", "-") with { LeaderIsPrimary = false }));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(
+            situation with { Locked = true, Decision = new OperationDecision("1", DecisionState.Running, "pg01", "pg02") }));
+        Assert.Equal(
+            NodeAction.None,
+            NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Crashed, "pg02@3", "pg02@3", "-") with { LeaderIsPrimary = false }));
     }
 
     [Fact]
     public void A_standby_that_has_streamed_from_nobody_for_long_is_looked_at_more_closely() => Assert.Equal(
-        NodeAction.Rejoin, NodeRule.Decide(Situation(NodeRole.Standby, NodeState.NotStreaming, "pg02@2", "pg02@2", "-") with { Stranded = true }));
+        NodeAction.Rejoin,
+        NodeRule.Decide(Situation(NodeRole.Standby, NodeState.NotStreaming, "pg02@2", "pg02@2", "-") with { Stranded = true }));
 
     [Fact]
     public void While_an_operation_runs_it_decides_who_streams_from_whom()
@@ -118,7 +127,12 @@ public sealed class NodeRuleTests
     [Fact]
     public void An_operation_that_somebody_carries_on_is_left_alone() => Assert.Equal(
         NodeAction.None,
-        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with { HoldsLease = true, PublishedNode = "pg01", Locked = true }));
+        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with
+        {
+            HoldsLease = true,
+            PublishedNode = "pg01",
+            Locked = true
+        }));
 
     [Theory]
     [InlineData(FailoverMode.Automatic, false, NodeAction.Elect)]
@@ -127,7 +141,8 @@ public sealed class NodeRuleTests
     [InlineData(FailoverMode.Advice, true, NodeAction.None)]
     [InlineData(FailoverMode.Manual, false, NodeAction.None)]
     internal void Without_a_leader_the_mode_decides(FailoverMode mode, bool suspended, NodeAction expected) => Assert.Equal(
-        expected, NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Running, "-", "pg02@2", "-") with { Mode = mode, Suspended = suspended }));
+        expected,
+        NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Running, "-", "pg02@2", "-") with { Mode = mode, Suspended = suspended }));
 
     [Theory]
     // It went on without a guard, as one does whom nobody may replace: a standby that votes leaves a primary that works.
@@ -135,12 +150,17 @@ public sealed class NodeRuleTests
     [InlineData("pg02@2", FailoverMode.Automatic, false, NodeAction.Elect)]
     [InlineData("pg02@2", FailoverMode.Advice, true, NodeAction.Advise)]
     [InlineData("pg01@2", FailoverMode.Automatic, true, NodeAction.Elect)]
-    internal void After_a_leader_that_may_still_run_nobody_but_itself_is_elected(string last, FailoverMode mode, bool unguarded, NodeAction expected)
+    internal void After_a_leader_that_may_still_run_nobody_but_itself_is_elected(
+        string last, FailoverMode mode, bool unguarded, NodeAction expected)
     {
         var situation = Situation(NodeRole.Standby, NodeState.Running, "-", last, "-") with { Mode = mode };
 
         Assert.Equal(expected, NodeRule.Decide(situation with { LastLeader = situation.LastLeader! with { Unguarded = unguarded } }));
-        Assert.Equal(NodeAction.Elect, NodeRule.Decide(situation with { Mode = FailoverMode.Automatic, LastLeader = situation.LastLeader! with { Unguarded = unguarded, Left = "PostgreSQL ended" } }));
+        Assert.Equal(NodeAction.Elect, NodeRule.Decide(situation with
+        {
+            Mode = FailoverMode.Automatic,
+            LastLeader = situation.LastLeader! with { Unguarded = unguarded, Left = "PostgreSQL ended" }
+        }));
     }
 
     [Fact]
@@ -153,7 +173,13 @@ public sealed class NodeRuleTests
     [InlineData(FailoverMode.Manual, NodeAction.None)]
     internal void For_a_leader_that_is_not_well_the_mode_decides(FailoverMode mode, NodeAction expected) => Assert.Equal(
         expected,
-        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01", Unfit = "it hangs", Mode = mode }));
+        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with
+        {
+            HoldsLease = true,
+            PublishedNode = "pg01",
+            Unfit = "it hangs",
+            Mode = mode
+        }));
 
     [Theory]
     [InlineData(NodeRole.Standby, NodeState.Running, "-")]
@@ -175,13 +201,16 @@ public sealed class NodeRuleTests
     [InlineData(NodeState.Unknown)]
     public void A_leader_that_serves_no_clients_steps_aside_when_it_is_overdue_or_fenced(NodeState state)
     {
-        var silent = Situation(NodeRole.Primary, state, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with { HoldsLease = true, Locked = true };
+        var silent = Situation(
+            NodeRole.Primary, state, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with { HoldsLease = true, Locked = true };
         silent = silent with { Server = silent.Server with { PostmasterPid = 1 } };
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(silent));
         Assert.Equal(NodeAction.StepAside, NodeRule.Decide(silent with { Unfit = "it hangs" }));
         Assert.Equal(NodeAction.None, NodeRule.Decide(silent with { Unfit = "it hangs", Suspended = true }));
-        Assert.Equal(NodeAction.StepAside, NodeRule.Decide(silent with { Mode = FailoverMode.Manual, Decision = silent.Decision! with { Fences = true } }));
+        Assert.Equal(
+            NodeAction.StepAside,
+            NodeRule.Decide(silent with { Mode = FailoverMode.Manual, Decision = silent.Decision! with { Fences = true } }));
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(silent with { HoldsLease = false }));
         Assert.Equal(NodeAction.Fence, NodeRule.Decide(silent with { HoldsLease = false, Leader = new LeaderRecord("pg02", 3, "t") }));
     }
@@ -213,16 +242,19 @@ public sealed class NodeRuleTests
     [InlineData("pg01@3", "pg01@3", true, NodeAction.None)]
     [InlineData("-", "pg02@2", false, NodeAction.None)]
     [InlineData("pg02@2", "pg02@2", false, NodeAction.None)]
-    internal void A_server_that_is_being_restored_is_neither_promoted_nor_repointed(string leader, string last, bool holdsLease, NodeAction expected)
+    internal void A_server_that_is_being_restored_is_neither_promoted_nor_repointed(
+        string leader, string last, bool holdsLease, NodeAction expected)
     {
-        var situation = Situation(NodeRole.Standby, NodeState.NotStreaming, leader, last, "-") with { HoldsLease = holdsLease, Stranded = true };
+        var situation = Situation(
+            NodeRole.Standby, NodeState.NotStreaming, leader, last, "-") with { HoldsLease = holdsLease, Stranded = true };
 
         Assert.Equal(expected, NodeRule.Decide(situation with { Server = situation.Server with { Restoring = true, PostmasterPid = 1 } }));
     }
 
     [Fact]
     public void A_lease_whose_key_is_gone_is_taken_again() =>
-        Assert.Equal(NodeAction.Lead, NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01" }));
+        Assert.Equal(NodeAction.Lead, NodeRule.Decide(
+            Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01" }));
 
     public static TheoryData<NodeRole, NodeState, string, string, string, bool> Everything
     {
@@ -250,7 +282,8 @@ public sealed class NodeRuleTests
 
     [Theory]
     [MemberData(nameof(Everything))]
-    public void A_server_of_another_cluster_is_left_alone_whatever_else_is_the_case(NodeRole role, NodeState state, string leader, string last, string decision, bool starting)
+    public void A_server_of_another_cluster_is_left_alone_whatever_else_is_the_case(
+        NodeRole role, NodeState state, string leader, string last, string decision, bool starting)
     {
         var situation = Situation(role, state, leader, last, decision) with
         {
@@ -264,7 +297,8 @@ public sealed class NodeRuleTests
         };
         var ours = situation with { Server = situation.Server with { SystemIdentifier = "7001" } };
 
-        Assert.Equal(NodeAction.LeaveAlone, NodeRule.Decide(situation with { Server = situation.Server with { SystemIdentifier = "7002" } }));
+        Assert.Equal(
+            NodeAction.LeaveAlone, NodeRule.Decide(situation with { Server = situation.Server with { SystemIdentifier = "7002" } }));
         Assert.NotEqual(NodeAction.LeaveAlone, NodeRule.Decide(ours));
         Assert.Equal(NodeRule.Decide(situation with { Cluster = null, MayBegin = true }), NodeRule.Decide(ours));
     }
@@ -278,12 +312,14 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Running, true, NodeAction.Lead)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, true, NodeAction.LeadAgain)]
     [InlineData(NodeRole.Standby, NodeState.Stopped, true, NodeAction.Start)]
-    internal void Before_the_cluster_is_initialised_nothing_is_done_unless_the_agents_may_begin(NodeRole role, NodeState state, bool mayBegin, NodeAction expected)
+    internal void Before_the_cluster_is_initialised_nothing_is_done_unless_the_agents_may_begin(
+        NodeRole role, NodeState state, bool mayBegin, NodeAction expected)
     {
         var situation = Situation(role, state, "-", "-", "-") with { Starting = true, MayBegin = mayBegin };
 
         Assert.Equal(expected, NodeRule.Decide(situation));
-        Assert.NotEqual(NodeAction.Wait, NodeRule.Decide(situation with { Cluster = new ClusterIdentity("1", "demo", DateTimeOffset.UnixEpoch, "") }));
+        Assert.NotEqual(
+            NodeAction.Wait, NodeRule.Decide(situation with { Cluster = new ClusterIdentity("1", "demo", DateTimeOffset.UnixEpoch, "") }));
         Assert.NotEqual(NodeAction.Wait, NodeRule.Decide(situation with { LastLeader = new LastLeader("pg01", 2, "t") }));
     }
 
@@ -296,7 +332,8 @@ public sealed class NodeRuleTests
         Assert.Equal(NodeAction.Rejoin, NodeRule.Decide(situation));
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { LeaderIsPrimary = false }));
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { Suspended = true }));
-        Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { Server = situation.Server with { Data = DataDirectoryState.Other } }));
+        Assert.Equal(
+            NodeAction.None, NodeRule.Decide(situation with { Server = situation.Server with { Data = DataDirectoryState.Other } }));
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { Leader = null, LeaderIsPrimary = false }));
     }
 
@@ -346,7 +383,8 @@ public sealed class NodeRuleTests
     [InlineData("pg02", "primary", true, LeaderReaction.Round)]
     [InlineData("pg02", "job", false, LeaderReaction.Round)]
     [InlineData("pg02", "not probed", false, LeaderReaction.Round)]
-    internal void A_new_leader_gets_an_extra_round_only_where_one_is_urgent(string leader, string server, bool holdsLease, LeaderReaction expected)
+    internal void A_new_leader_gets_an_extra_round_only_where_one_is_urgent(
+        string leader, string server, bool holdsLease, LeaderReaction expected)
     {
         PostgresStatus? status = server switch
         {
@@ -369,7 +407,8 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Stopped, 0, false, false)]
     [InlineData(NodeRole.Primary, NodeState.Unknown, 7, false, false)]
     [InlineData(NodeRole.Standby, NodeState.Crashed, 0, false, false)]
-    public void A_primary_has_crashed_when_it_is_gone_or_its_postmaster_recovers(NodeRole role, NodeState state, int pid, bool stops, bool expected) =>
+    public void A_primary_has_crashed_when_it_is_gone_or_its_postmaster_recovers(
+        NodeRole role, NodeState state, int pid, bool stops, bool expected) =>
         Assert.Equal(expected, NodeRule.HasCrashed(new() { Role = role, State = state, PostmasterPid = pid, ShuttingDown = stops }, 7));
 
     // Its server is on timeline 2.
@@ -397,6 +436,7 @@ public sealed class NodeRuleTests
         }
 
         var parts = text.Split(':', '>', '@');
-        return new OperationDecision("op", Enum.Parse<DecisionState>(parts[0]), parts[1], parts[2], int.Parse(parts[3], CultureInfo.InvariantCulture));
+        return new OperationDecision(
+            "op", Enum.Parse<DecisionState>(parts[0]), parts[1], parts[2], int.Parse(parts[3], CultureInfo.InvariantCulture));
     }
 }

@@ -28,16 +28,29 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         var config = new ClusterConfig
         {
             Name = "test",
-            Nodes = [.. Enumerable.Range(1, 3).Select(i => new NodeConfig { Name = $"pg0{i}", Host = $"10.0.0.{i}", Agent = new HostPort($"10.0.0.{i}", 1), Http = new HostPort($"10.0.0.{i}", 2) })],
+            Nodes =
+            [
+                .. Enumerable.Range(1, 3).Select(i => new NodeConfig
+                {
+                    Name = $"pg0{i}",
+                    Host = $"10.0.0.{i}",
+                    Agent = new HostPort($"10.0.0.{i}", 1),
+                    Http = new HostPort($"10.0.0.{i}", 2)
+                })
+            ],
             Agent = new AgentConfig { ProbeInterval = TimeSpan.FromMilliseconds(10) },
             Failover = new FailoverConfig { FollowTimeout = TimeSpan.FromMilliseconds(30) },
         };
-        _store.GetAsync(default!, Token).ReturnsForAnyArgs(c => Task.FromResult(_keys.TryGetValue(c.ArgAt<string>(0), out var value) ? new StoreEntry(c.ArgAt<string>(0), value, 1, 1, 1) : null));
+        _store.GetAsync(default!, Token).ReturnsForAnyArgs(c => Task.FromResult(
+            _keys.TryGetValue(c.ArgAt<string>(0), out var value) ? new StoreEntry(c.ArgAt<string>(0), value, 1, 1, 1) : null));
         _store.ListAsync(default!, Token).ReturnsForAnyArgs(new StoreRange([], 1));
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs(new StoreLockState("/master/lock", 1, new LockHolder("ann", "")));
-        _store.WatchAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
+        _store.WatchAsync(default!, default, default, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
         _agent = new NodeSupervisor(
-            config.Nodes[0], new ClusterMembership(config, Members.Unread), _server, Substitute.For<IDataDirectory>(), _store, Substitute.For<IClusterPeers>(), new HealthWatch(config, _store, TimeProvider.System, new RecordingLogger<HealthWatch>()), _guard,
+            config.Nodes[0], new ClusterMembership(config, Members.Unread), _server, Substitute.For<IDataDirectory>(), _store,
+            Substitute.For<IClusterPeers>(), new HealthWatch(config, _store, TimeProvider.System, new RecordingLogger<HealthWatch>()),
+            _guard,
             TimeProvider.System, _log, "1", "m");
     }
 
@@ -122,12 +135,15 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     {
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs((StoreLockState?)null);
         Leads("pg02");
-        _keys[StoreKeys.Nodes + "pg02"] = new NodeReport("pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default).ToJson();
+        _keys[StoreKeys.Nodes + "pg02"] =
+            new NodeReport("pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default)
+                .ToJson();
         Is(NodeRole.Standby, NodeState.NotStreaming);
         _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
             new RejoinNode { SystemIdentifier = "1", Running = true, Role = NodeRole.Standby, WalEnd = new Lsn(1), NextWal = new Lsn(1) },
             new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9)) { OldestWal = new Lsn(5) }));
-        _server.StandbySource.CloneAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "the disk is full"));
+        _server.StandbySource.CloneAsync(default!, default, default, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "the disk is full"));
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
@@ -144,10 +160,14 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     {
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs((StoreLockState?)null);
         Leads("pg02");
-        _keys[StoreKeys.Nodes + "pg02"] = new NodeReport("pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default).ToJson();
+        _keys[StoreKeys.Nodes + "pg02"] =
+            new NodeReport("pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default)
+                .ToJson();
         Is(NodeRole.Primary, NodeState.Crashed);
-        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(new RejoinNode { HasData = false }, new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9))));
-        _server.StandbySource.CloneAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "'pg_basebackup' failed:\nbegin\nthe disk is full"));
+        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
+            new RejoinNode { HasData = false }, new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9))));
+        _server.StandbySource.CloneAsync(default!, default, default, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "'pg_basebackup' failed:\nbegin\nthe disk is full"));
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
@@ -155,7 +175,9 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         var looked = Calls(nameof(IPostgresServer.ProbeAsync));
         await UntilAsync(() => Calls(nameof(IPostgresServer.ProbeAsync)) > looked + 10);
         Assert.Equal(1, Calls(nameof(IStandbySource.CloneAsync)));
-        Assert.EndsWith("tried last: 'pg_basebackup' failed: the disk is full", _agent.Describe(new PostgresStatus { State = NodeState.Crashed }).Postgres.Evidence, StringComparison.Ordinal);
+        Assert.EndsWith(
+            "tried last: 'pg_basebackup' failed: the disk is full",
+            _agent.Describe(new PostgresStatus { State = NodeState.Crashed }).Postgres.Evidence, StringComparison.Ordinal);
         await end.CancelAsync();
         await run;
     }
@@ -165,7 +187,8 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     {
         Leads("pg02");
         Is(NodeRole.Standby, NodeState.Stopped);
-        _server.Process.StartAsync(Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "it ended: a library is missing\nIts log says:\n1\n2") { Target = "pg01" });
+        _server.Process.StartAsync(Token).ThrowsAsyncForAnyArgs(
+            new PgClusterException(Reason.PostgresUnavailable, "it ended: a library is missing\nIts log says:\n1\n2") { Target = "pg01" });
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
@@ -213,7 +236,8 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     private int Calls(string method) => _server.CallsOf(method);
 
     private void Is(NodeRole role, NodeState state) =>
-        _server.ProbeAsync(Token).ReturnsForAnyArgs(new PostgresStatus { State = state, Role = role, Timeline = 1, Data = DataDirectoryState.Cluster });
+        _server.ProbeAsync(Token)
+            .ReturnsForAnyArgs(new PostgresStatus { State = state, Role = role, Timeline = 1, Data = DataDirectoryState.Cluster });
 
     private void Leads(string node)
     {

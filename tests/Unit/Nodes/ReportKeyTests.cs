@@ -54,5 +54,6 @@ public sealed class ReportKeyTests : IAsyncDisposable
         Assert.Equal(2, Writes);
     }
 
-    private static NodeReport Report(int seconds, NodeState state) => new("pg01", new PostgresStatus { State = state }, "1", DateTimeOffset.UnixEpoch.AddSeconds(seconds));
+    private static NodeReport Report(int seconds, NodeState state) =>
+        new("pg01", new PostgresStatus { State = state }, "1", DateTimeOffset.UnixEpoch.AddSeconds(seconds));
 }

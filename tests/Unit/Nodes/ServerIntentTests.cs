@@ -46,6 +46,7 @@ public sealed class ServerIntentTests
 
         Assert.Equal(
             (starting, byAgent, stoppedFor, expectsThis, expectsLater),
-            (intent.Starting, intent.StoppedByAgent, intent.StoppedFor, intent.ExpectsEndOf(Postmaster), intent.ExpectsEndOf(Postmaster + 1)));
+            (intent.Starting, intent.StoppedByAgent, intent.StoppedFor, intent.ExpectsEndOf(Postmaster),
+                intent.ExpectsEndOf(Postmaster + 1)));
     }
 }

@@ -10,7 +10,8 @@ public sealed class NotificationTests
     private const string Header = "[cluster]\nname = 'shop'\n[[notifications]]\nname = 'ops'\n";
     private const string Mail = "type = 'mail'\nserver = 'mail:587'\nfrom = 'a@example.org'\nto = ['b@example.org']\n";
 
-    private static readonly ClusterEvent Ended = new() { Cluster = "shop", Kind = ClusterEventKind.OperationEnded, Node = "pg01", Revision = 10 };
+    private static readonly ClusterEvent Ended =
+        new() { Cluster = "shop", Kind = ClusterEventKind.OperationEnded, Node = "pg01", Revision = 10 };
 
     [Theory]
     [InlineData("", OperationOutcome.Succeeded, true)]
@@ -37,7 +38,9 @@ public sealed class NotificationTests
     [InlineData(HealthState.Healthy, HealthState.Unhealthy, 11, 1, true)]
     [InlineData(HealthState.Healthy, HealthState.Healthy, 11, 600, false)]
     public void News(HealthState? told, HealthState? now, long revision, int secondsLater, bool isNews) => Assert.Equal(
-        isNews, NotificationRule.IsNews(Ended with { Health = now, Revision = revision, ObservedAt = Ended.ObservedAt.AddSeconds(secondsLater) }, Ended with { Health = told }));
+        isNews, NotificationRule.IsNews(
+            Ended with { Health = now, Revision = revision, ObservedAt = Ended.ObservedAt.AddSeconds(secondsLater) },
+            Ended with { Health = told }));
 
     [Theory]
     [InlineData("", "url_file is missing")]
@@ -66,7 +69,10 @@ public sealed class NotificationTests
         Assert.Contains("Reason: \"} &lt;!channel&gt; [a](b)\\x1b\n", (string?)slack["text"], StringComparison.Ordinal);
         Assert.InRange(((string)slack["text"]!).Length, 1, 3000);
 
-        var card = JsonNode.Parse(NotificationText.Body(NotificationType.Teams, happened))!["attachments"]![0]!["content"]!["body"]!.AsArray();
-        Assert.Contains(("TextRun", "Reason: \"} <!channel> [a](b)\\x1b"), card.Select(block => block!["inlines"]![0]!).Select(run => ((string?)run["type"], (string?)run["text"])));
+        var card = JsonNode.Parse(NotificationText.Body(NotificationType.Teams, happened))!["attachments"]![0]!["content"]!["body"]!
+            .AsArray();
+        Assert.Contains(
+            ("TextRun", "Reason: \"} <!channel> [a](b)\\x1b"),
+            card.Select(block => block!["inlines"]![0]!).Select(run => ((string?)run["type"], (string?)run["text"])));
     }
 }

@@ -29,7 +29,8 @@ public sealed class OperationRunnerTests
     public async Task Undo_runs_in_reverse_and_includes_the_step_that_failed()
     {
         var result = await RunAsync(
-            Step("a", undo: "undo a", last: "end a"), Step("b", undo: "undo b"), Step("c", undo: "undo c", fails: new PgClusterException(Reason.StepTimeout, "no")));
+            Step("a", undo: "undo a", last: "end a"), Step("b", undo: "undo b"),
+            Step("c", undo: "undo c", fails: new PgClusterException(Reason.StepTimeout, "no")));
 
         Assert.Equal(["a", "b", "c", "undo c", "undo b", "undo a", "end a"], _order);
         Assert.Equal(OperationOutcome.RolledBack, result.Outcome);
@@ -56,7 +57,8 @@ public sealed class OperationRunnerTests
     public async Task After_the_point_of_no_return_every_step_is_tried_and_nothing_is_undone()
     {
         var result = await RunAsync(
-            Step("a", undo: "undo a"), Step("final", final: true), Step("c", fails: new PgClusterException(Reason.PoolerUnreachable, "no")), Step("d"));
+            Step("a", undo: "undo a"), Step("final", final: true), Step("c", fails: new PgClusterException(Reason.PoolerUnreachable, "no")),
+            Step("d"));
 
         Assert.Equal(["a", "final", "c", "d"], _order);
         Assert.Equal(OperationOutcome.NeedsOperator, result.Outcome);
@@ -138,7 +140,8 @@ public sealed class OperationRunnerTests
     [InlineData(false, OperationOutcome.RolledBack)]
     public async Task A_run_is_not_rolled_back_once_a_lasting_step_has_begun(bool hasBegun, OperationOutcome outcome)
     {
-        var (lasting, failing) = (Step("lasting") with { IsLasting = true }, Step("b", fails: new PgClusterException(Reason.Internal, "no")));
+        var (lasting, failing) =
+            (Step("lasting") with { IsLasting = true }, Step("b", fails: new PgClusterException(Reason.Internal, "no")));
         var result = await RunAsync([Step("a", undo: "undo a"), .. hasBegun ? [lasting, failing] : new[] { failing, lasting }]);
 
         Assert.Equal(("undo a", outcome), (_order[^1], result.Outcome));
@@ -177,7 +180,8 @@ public sealed class OperationRunnerTests
             Step("slow") with { RunAsync = async ct => { await Task.Delay(TimeSpan.FromMilliseconds(600), ct); return ""; } },
             Step("b", fails: new PgClusterException(Reason.StepTimeout, "no")),
         };
-        steps[0] = steps[0] with { UndoAsync = ct => { ct.ThrowIfCancellationRequested(); _order.Add("undo"); return Task.FromResult(""); } };
+        steps[0] =
+            steps[0] with { UndoAsync = ct => { ct.ThrowIfCancellationRequested(); _order.Add("undo"); return Task.FromResult(""); } };
         var result = await new OperationRunner(TimeProvider.System, budget).RunAsync(steps, CancellationToken.None);
 
         Assert.Contains("undo", _order);
@@ -187,7 +191,8 @@ public sealed class OperationRunnerTests
     [Fact]
     public async Task A_step_that_outlives_its_budget_fails_by_name()
     {
-        var slow = new OperationStep(new PlanStep(1, "slow", "", "pg01", 0.05), async ct => { await Task.Delay(Timeout.Infinite, ct); return ""; });
+        var slow = new OperationStep(
+            new PlanStep(1, "slow", "", "pg01", 0.05), async ct => { await Task.Delay(Timeout.Infinite, ct); return ""; });
         var result = await new OperationRunner(TimeProvider.System, TimeSpan.FromSeconds(5)).RunAsync([slow], CancellationToken.None);
 
         Assert.Equal(Reason.StepTimeout, result.Error!.Reason);
@@ -198,7 +203,8 @@ public sealed class OperationRunnerTests
     private static Task<OperationResult> RunAsync(params OperationStep[] steps) =>
         new OperationRunner(TimeProvider.System, TimeSpan.FromSeconds(5)).RunAsync(steps, CancellationToken.None);
 
-    private OperationStep Step(string name, string? undo = null, string? last = null, Exception? fails = null, bool final = false, Action? then = null) =>
+    private OperationStep Step(
+        string name, string? undo = null, string? last = null, Exception? fails = null, bool final = false, Action? then = null) =>
         new(new PlanStep(1, name, "", "", 5, PointOfNoReturn: final), _ =>
         {
             _order.Add(name);

@@ -9,13 +9,16 @@ public sealed class CibTests
     public void What_the_options_say()
     {
         var cib = RecordedCib.Parse("healthy");
-        var changed = RecordedCib.Read("healthy").Replace("name=\"stonith-enabled\" value=\"false\"", "name=\"maintenance-mode\" value=\"True\"", StringComparison.Ordinal);
+        var changed = RecordedCib.Read("healthy")
+            .Replace("name=\"stonith-enabled\" value=\"false\"", "name=\"maintenance-mode\" value=\"True\"", StringComparison.Ordinal);
 
         Assert.Equal((true, false, false), (cib.HasQuorum, cib.InMaintenance, cib.Fences));
 
         // A cluster fences unless it says that it does not.
         Assert.Equal((true, true), (Cib.Parse(changed).InMaintenance, Cib.Parse(changed).Fences));
-        Assert.Equal("ignore", Cib.Parse(changed.Replace("name=\"no-quorum-policy\" value=\"stop\"", "name=\"no-quorum-policy\" value=\"ignore\"", StringComparison.Ordinal)).QuorumPolicy);
+        Assert.Equal("ignore", Cib.Parse(changed.Replace(
+            "name=\"no-quorum-policy\" value=\"stop\"", "name=\"no-quorum-policy\" value=\"ignore\"",
+            StringComparison.Ordinal)).QuorumPolicy);
         Assert.Equal("stop", cib.QuorumPolicy);
         Assert.False(RecordedCib.Parse("primary-cut-minority-side").HasQuorum);
     }
@@ -25,7 +28,8 @@ public sealed class CibTests
     [InlineData("name=\"fencing-enabled\" value=\"true\"", true)]
     [InlineData("name=\"stonith-enabled\" value=\"true\"", true)]
     public void Fencing_has_a_new_name_since_Pacemaker_3_0_2(string option, bool fences) =>
-        Assert.Equal(fences, Cib.Parse(RecordedCib.Read("healthy").Replace("name=\"stonith-enabled\" value=\"false\"", option, StringComparison.Ordinal)).Fences);
+        Assert.Equal(fences, Cib.Parse(
+            RecordedCib.Read("healthy").Replace("name=\"stonith-enabled\" value=\"false\"", option, StringComparison.Ordinal)).Fences);
 
     [Fact]
     public void A_primitive_may_be_made_from_a_template()
@@ -56,14 +60,17 @@ public sealed class CibTests
     {
         var nodes = RecordedCib.Parse("sync-node-in-standby").Nodes;
 
-        Assert.Equal([("1", "pg01", true, false), ("2", "pg02", true, false), ("3", "pg03", true, true)], nodes.Select(n => (n.Id, n.Name, n.IsOnline, n.InStandby)));
+        Assert.Equal(
+            [("1", "pg01", true, false), ("2", "pg02", true, false), ("3", "pg03", true, true)],
+            nodes.Select(n => (n.Id, n.Name, n.IsOnline, n.InStandby)));
         Assert.Equal([false, true, true], RecordedCib.Parse("primary-cut-majority-side").Nodes.Select(n => n.IsOnline));
     }
 
     [Fact]
     public void A_node_in_standby_until_its_next_start_is_in_standby()
     {
-        var nodes = Cib.Parse(RecordedCib.Read("healthy").Replace("name=\"Postgresql-status\" value=\"HS:async\"", "name=\"standby\" value=\"on\"", StringComparison.Ordinal)).Nodes;
+        var nodes = Cib.Parse(RecordedCib.Read("healthy")
+            .Replace("name=\"Postgresql-status\" value=\"HS:async\"", "name=\"standby\" value=\"on\"", StringComparison.Ordinal)).Nodes;
 
         Assert.Equal([false, false, true], nodes.Select(n => n.InStandby));
     }
@@ -74,7 +81,8 @@ public sealed class CibTests
     [InlineData("0", "0", false)]
     public void Later_versions_say_since_when_a_node_is_there(string member, string controller, bool isOnline)
     {
-        var xml = RecordedCib.Read("healthy").Replace("in_ccm=\"true\" crmd=\"online\"", $"in_ccm=\"{member}\" crmd=\"{controller}\"", StringComparison.Ordinal);
+        var xml = RecordedCib.Read("healthy")
+            .Replace("in_ccm=\"true\" crmd=\"online\"", $"in_ccm=\"{member}\" crmd=\"{controller}\"", StringComparison.Ordinal);
 
         Assert.All(Cib.Parse(xml).Nodes, n => Assert.Equal(isOnline, n.IsOnline));
     }
@@ -86,7 +94,9 @@ public sealed class CibTests
 
         Assert.Equal(new Dictionary<string, int> { ["monitor"] = 1, ["start"] = int.MaxValue }, servers[1].Failures);
         Assert.Empty(servers[0].Failures);
-        Assert.Equal("STOP, DISCONNECT; My data may be inconsistent. You have to remove /var/lib/postgresql/tmp/PGSQL.lock file to force start", servers[1].Evidence);
+        Assert.Equal(
+            "STOP, DISCONNECT; My data may be inconsistent. You have to remove /var/lib/postgresql/tmp/PGSQL.lock file to force start",
+            servers[1].Evidence);
     }
 
     [Theory]

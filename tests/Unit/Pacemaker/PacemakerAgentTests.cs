@@ -37,16 +37,32 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         {
             Name = "test",
             Manager = ClusterManager.Pacemaker,
-            Nodes = [.. Enumerable.Range(1, 3).Select(i => new NodeConfig { Name = $"pg0{i}", Host = $"10.0.0.{i}", Agent = new HostPort($"10.0.0.{i}", 7432), Http = new HostPort($"10.0.0.{i}", 8432) })],
+            Nodes =
+            [
+                .. Enumerable.Range(1, 3).Select(i => new NodeConfig
+                {
+                    Name = $"pg0{i}",
+                    Host = $"10.0.0.{i}",
+                    Agent = new HostPort($"10.0.0.{i}", 7432),
+                    Http = new HostPort($"10.0.0.{i}", 8432)
+                })
+            ],
             Pacemaker = new PacemakerConfig { PollInterval = TimeSpan.FromMilliseconds(5) },
-            Failover = new FailoverConfig { HealthCheckTimeout = TimeSpan.FromMilliseconds(200), FollowTimeout = TimeSpan.FromMilliseconds(200) },
+            Failover =
+                new FailoverConfig { HealthCheckTimeout = TimeSpan.FromMilliseconds(200), FollowTimeout = TimeSpan.FromMilliseconds(200) },
         };
         _store.GetAsync(default!, Token).ReturnsForAnyArgs(c => Task.FromResult(Get(c.ArgAt<string>(0))));
-        _store.ListAsync(default!, Token).ReturnsForAnyArgs(c => Task.FromResult(new StoreRange([.. _keys.Values.Where(e => e.Key.StartsWith(c.ArgAt<string>(0) ?? "", StringComparison.Ordinal))], _revision)));
+        _store.ListAsync(default!, Token).ReturnsForAnyArgs(c => Task.FromResult(
+            new StoreRange([.. _keys.Values.Where(e => e.Key.StartsWith(c.ArgAt<string>(0) ?? "", StringComparison.Ordinal))], _revision)));
         _store.DeleteAsync(default!, Token).ReturnsForAnyArgs(c => Task.FromResult(Remove(c.ArgAt<string>(0))));
-        _store.CommitAsync(default!, default!, Token).ReturnsForAnyArgs(c => Task.FromResult(Commit(c.ArgAt<IReadOnlyList<StoreCondition>>(0), c.ArgAt<IReadOnlyList<StoreOperation>>(1))));
-        _store.GetLockAsync(default!, Token).ReturnsForAnyArgs(_ => Task.FromResult(_keys.TryGetValue("/master/lock", out var held) ? new StoreLockState(held.Key, held.CreateRevision, new LockHolder("ann", "")) : null));
-        _store.WatchAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
+        _store.CommitAsync(default!, default!, Token).ReturnsForAnyArgs(
+            c => Task.FromResult(Commit(c.ArgAt<IReadOnlyList<StoreCondition>>(0), c.ArgAt<IReadOnlyList<StoreOperation>>(1))));
+        _store.GetLockAsync(default!, Token).ReturnsForAnyArgs(_ => Task.FromResult(
+            _keys.TryGetValue("/master/lock", out var held)
+                ? new StoreLockState(held.Key, held.CreateRevision, new LockHolder("ann", ""))
+                : null));
+        _store.WatchAsync(default!, default, default, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
         _pacemaker.WatchAsync(Token).ReturnsForAnyArgs(_ => throw new PgClusterException(Reason.MissingProgram, "no crm_mon"));
         _pacemaker.When(p => p.RemoveLockFile(Arg.Any<string>())).Do(_ => _done.Enqueue("rm"));
         _pacemaker.When(p => p.MakeLockFile(Arg.Any<string>())).Do(_ => _done.Enqueue("touch"));
@@ -55,8 +71,10 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         _pacemaker.MoveAsync(default!, default!, default, Token).ReturnsForAnyArgs(c => Did($"move {c.ArgAt<string>(1)}"));
         _pacemaker.ClearAsync(default!, Token).ReturnsForAnyArgs(_ => Did("clear"));
         _pacemaker.SetMaintenanceAsync(default, Token).ReturnsForAnyArgs(c => Did($"maintenance {c.ArgAt<bool>(0)}"));
-        _server.ProbeAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary }));
-        _agent = new PacemakerSupervisor(config.Nodes[0], config, _server, _servers, _pacemaker, _store, TimeProvider.System, _log, "1", "m");
+        _server.ProbeAsync(Token)
+            .ReturnsForAnyArgs(_ => Task.FromResult(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary }));
+        _agent = new PacemakerSupervisor(
+            config.Nodes[0], config, _server, _servers, _pacemaker, _store, TimeProvider.System, _log, "1", "m");
         Sees(SampleCib.Of("STOP", "PRI", "HS:sync"));
     }
 
@@ -69,12 +87,22 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     [Fact]
     public async Task Changes_are_told_in_their_order_and_once()
     {
-        var seen = new Queue<Cib>(new[] { SampleCib.Of("HS:sync", "HS:async", "PRI"), SampleCib.Of("HS:async", "PRI", "HS:sync"), SampleCib.Of("HS:async", "HS:sync", "PRI") }.SelectMany(c => new[] { c, c }));
+        var seen = new Queue<Cib>(
+            new[]
+            {
+                SampleCib.Of("HS:sync", "HS:async", "PRI"), SampleCib.Of("HS:async", "PRI", "HS:sync"),
+                SampleCib.Of("HS:async", "HS:sync", "PRI")
+            }
+                .SelectMany(c => new[] { c, c }));
         _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(seen.Count > 1 ? seen.Dequeue() : seen.Peek()));
         await RunUntilAsync(() => Said().Count >= 3 && seen.Count == 1);
 
         Assert.Equal(
-            ["Pacemaker has pg03 as the primary and pg01 as its synchronous standby", "Pacemaker has pg02 as the primary and pg03 as its synchronous standby", "Pacemaker has pg03 as the primary and pg02 as its synchronous standby"],
+            [
+                "Pacemaker has pg03 as the primary and pg01 as its synchronous standby",
+                "Pacemaker has pg02 as the primary and pg03 as its synchronous standby",
+                "Pacemaker has pg03 as the primary and pg02 as its synchronous standby"
+            ],
             Said());
         Assert.Equal("10.0.0.3", _keys["/master"].Value);
     }
@@ -96,7 +124,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         await RunUntilAsync(() => Logged().Any(m => m.Contains("no quorum", StringComparison.Ordinal)));
 
         Assert.DoesNotContain("/master", _keys.Keys);
-        Assert.Equal(Reason.NoQuorum, (await Assert.ThrowsAsync<PgClusterException>(() => _agent.Commands.FindSynchronousAsync(Token))).Reason);
+        Assert.Equal(
+            Reason.NoQuorum, (await Assert.ThrowsAsync<PgClusterException>(() => _agent.Commands.FindSynchronousAsync(Token))).Reason);
     }
 
     [Fact]
@@ -104,11 +133,13 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     {
         Sees(SampleCib.Of("PRI", "HS:sync", "HS:potential"));
         var looks = 0;
-        _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(looks++ < 100 ? SampleCib.Of("PRI", "HS:sync", "HS:potential") : throw new InvalidOperationException()));
+        _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(
+            _ => Task.FromResult(looks++ < 100 ? SampleCib.Of("PRI", "HS:sync", "HS:potential") : throw new InvalidOperationException()));
         await RunUntilAsync(() => looks > 3);
         Assert.DoesNotContain("/master", _keys.Keys);
 
-        _server.ProbeAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, PostmasterPid = 7 }));
+        _server.ProbeAsync(Token).ReturnsForAnyArgs(
+            _ => Task.FromResult(new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, PostmasterPid = 7 }));
         await RunUntilAsync(() => _keys.ContainsKey("/master"));
         Assert.Equal("10.0.0.1", _keys["/master"].Value);
     }
@@ -149,7 +180,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     {
         HasLockFile();
         Inspected(own: "0/3000200", fork: "0/3000100");
-        await RunUntilAsync(() => Logged().Any(m => m.Contains("needs a repair", StringComparison.Ordinal)) && _server.CallsOf("InspectAsync") > 3);
+        await RunUntilAsync(
+            () => Logged().Any(m => m.Contains("needs a repair", StringComparison.Ordinal)) && _server.CallsOf("InspectAsync") > 3);
 
         Assert.Empty(_done);
         Assert.Single(Logged(), m => m.Contains("needs a repair", StringComparison.Ordinal));
@@ -176,7 +208,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     {
         var held = Put("/master/lock", "");
         var operation = new OperationToken("op1", held.Key, held.CreateRevision);
-        _pacemaker.MoveAsync(default!, default!, default, Token).ReturnsForAnyArgs(_ => Did(_keys.ContainsKey("/pacemaker/move/pgsql-clone") ? "move on record" : "move"));
+        _pacemaker.MoveAsync(default!, default!, default, Token)
+            .ReturnsForAnyArgs(_ => Did(_keys.ContainsKey("/pacemaker/move/pgsql-clone") ? "move on record" : "move"));
         _done.Clear();
         await _agent.Commands.MoveAsync(operation, "pg03", Token);
         Assert.Equal(["move on record"], _done);
@@ -201,7 +234,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         Sees(SampleCib.Of("it does not stream", "PRI", "HS:sync"));
         var held = Put("/master/lock", "");
 
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _agent.Commands.MoveAsync(new OperationToken("op1", held.Key, held.CreateRevision), target, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(
+            () => _agent.Commands.MoveAsync(new OperationToken("op1", held.Key, held.CreateRevision), target, Token));
         Assert.Equal(Reason.NoEligibleCandidate, refused.Reason);
         Assert.Contains(evidence, refused.Message, StringComparison.Ordinal);
         Assert.Empty(_done);
@@ -231,11 +265,13 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
 
         // A node that the configuration does not name is resolved by corosync.
         Sees(SampleCib.Of("PRI", "HS:async", "HS:async", "HS:sync"));
-        _pacemaker.GetAddressAsync("4", Arg.Any<CancellationToken>()).ThrowsAsync(new PgClusterException(Reason.PacemakerUnavailable, "no such node"));
+        _pacemaker.GetAddressAsync("4", Arg.Any<CancellationToken>())
+            .ThrowsAsync(new PgClusterException(Reason.PacemakerUnavailable, "no such node"));
         await RefusedAsync(StatusCode.Unknown, "failed to resolve sync host IP address: no such node");
 
         Sees(SampleCib.Of("PRI", "HS:async", "HS:sync"));
-        _pacemaker.MoveAsync(default!, default!, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PacemakerUnavailable, "no"));
+        _pacemaker.MoveAsync(default!, default!, default, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PacemakerUnavailable, "no"));
         _done.Clear();
         await RefusedAsync(StatusCode.Unknown, "'crm resource migrate pg03' failed: no");
 
@@ -249,24 +285,29 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     {
         var held = Put("/master/lock", "");
 
-        Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(() => _agent.Commands.MoveAsync(new OperationToken("op1", held.Key, held.CreateRevision + 1), "pg03", Token))).Reason);
-        Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(() => _agent.Commands.SettleAsync(new OperationToken("op1", "/master/other", 1), Primary, Token))).Reason);
+        Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(
+            () => _agent.Commands.MoveAsync(new OperationToken("op1", held.Key, held.CreateRevision + 1), "pg03", Token))).Reason);
+        Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(
+            () => _agent.Commands.SettleAsync(new OperationToken("op1", "/master/other", 1), Primary, Token))).Reason);
         Assert.Empty(_done);
     }
 
     [Theory]
     [InlineData(ServerAnswer.Writes, 7)]
     [InlineData(ServerAnswer.Refused, 0)]
-    internal async Task Another_node_s_promotion_is_over_when_Pacemaker_and_its_server_say_so_and_the_key_names_it(ServerAnswer answer, int timeline)
+    internal async Task Another_node_s_promotion_is_over_when_Pacemaker_and_its_server_say_so_and_the_key_names_it(
+        ServerAnswer answer, int timeline)
     {
         var held = Put("/master/lock", "");
         Put("/master", "10.0.0.2");
         var (looks, asked) = (0, 0);
-        _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(looks++ < 3 ? SampleCib.Of("HS:potential", "PRI", "HS:sync") : SampleCib.Of("HS:sync", "STOP", "PRI")));
+        _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(
+            _ => Task.FromResult(looks++ < 3 ? SampleCib.Of("HS:potential", "PRI", "HS:sync") : SampleCib.Of("HS:sync", "STOP", "PRI")));
         _servers.LookAsync(default!, default, Token).ReturnsForAnyArgs(c => Task.FromResult(
             new ServerLook(c.ArgAt<NodeConfig>(0).Name, asked++ < 2 ? ServerAnswer.Standby : answer, default, default, timeline)));
 
-        var promotion = await _agent.Commands.WaitForPromotionAsync(new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token);
+        var promotion = await _agent.Commands.WaitForPromotionAsync(
+            new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token);
 
         Assert.Equal((timeline, "10.0.0.3", _keys["/master"].ModRevision), (promotion.Timeline, promotion.Address, promotion.Revision));
         Assert.Equal(3, asked);
@@ -278,9 +319,11 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         var held = Put("/master/lock", "");
         var before = Put("/master", "10.0.0.3");
         Sees(SampleCib.Of("HS:sync", "STOP", "PRI"));
-        _servers.LookAsync(default!, default, Token).ReturnsForAnyArgs(Task.FromResult(new ServerLook("pg03", ServerAnswer.Writes, default, default, 7)));
+        _servers.LookAsync(default!, default, Token)
+            .ReturnsForAnyArgs(Task.FromResult(new ServerLook("pg03", ServerAnswer.Writes, default, default, 7)));
 
-        Assert.Equal(before.ModRevision, (await _agent.Commands.WaitForPromotionAsync(new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token)).Revision);
+        Assert.Equal(before.ModRevision, (await _agent.Commands.WaitForPromotionAsync(
+            new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token)).Revision);
     }
 
     [Fact]
@@ -288,13 +331,16 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     {
         var held = Put("/master/lock", "");
         var operation = Adapters.Peers.PeerMessages.ToWire(new OperationToken("op1", held.Key, held.CreateRevision));
-        var service = new NodeAgentService(_agent.Commands, ClusterManager.Pacemaker, new(_store, Substitute.For<IClusterPeers>(), new ClusterConfig { Name = "c" }, TimeProvider.System, "pg01"));
+        var service = new NodeAgentService(
+            _agent.Commands, ClusterManager.Pacemaker,
+            new(_store, Substitute.For<IClusterPeers>(), new ClusterConfig { Name = "c" }, TimeProvider.System, "pg01"));
         var call = Substitute.ForPartsOf<global::Grpc.Core.ServerCallContext>();
         call.UserState["__HttpContext"] = new Microsoft.AspNetCore.Http.DefaultHttpContext();
         Func<Task>[] orders =
         [
             () => service.Promote(new() { Operation = operation }, call), () => service.StopPrimary(new() { Operation = operation }, call),
-            () => service.Follow(new() { Operation = operation }, call), () => service.RestartServer(new() { Operation = operation }, call), () => service.Vote(new(), call),
+            () => service.Follow(new() { Operation = operation }, call), () => service.RestartServer(new() { Operation = operation }, call),
+            () => service.Vote(new(), call),
         ];
 
         foreach (var order in orders)
@@ -318,7 +364,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         Put("/suspended", "{}");
         Remove("/suspended");
         var looks = 0;
-        _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(looks++ >= 0 ? SampleCib.Parse(["STOP", "PRI", "HS:sync"], quorum: true, maintenance: true) : null!));
+        _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(
+            _ => Task.FromResult(looks++ >= 0 ? SampleCib.Parse(["STOP", "PRI", "HS:sync"], quorum: true, maintenance: true) : null!));
         await RunUntilAsync(() => looks > 3);
         Assert.Empty(_done);
     }
@@ -353,7 +400,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         });
         _done.Clear();
 
-        Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(() => _agent.Commands.MoveAsync(new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token))).Reason);
+        Assert.Equal(Reason.LockLost, (await Assert.ThrowsAsync<PgClusterException>(
+            () => _agent.Commands.MoveAsync(new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token))).Reason);
         Assert.Equal(["move", "clear"], _done);
         Assert.DoesNotContain("/pacemaker/move/pgsql-clone", _keys.Keys);
     }
@@ -374,7 +422,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         _server.StandbySource.RewindAsync(default!, default, Token).ReturnsForAnyArgs(_ =>
         {
             _done.Enqueue("rewind");
-            _server.ProbeAsync(Token).ReturnsForAnyArgs(new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, PostmasterPid = 7 });
+            _server.ProbeAsync(Token)
+                .ReturnsForAnyArgs(new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, PostmasterPid = 7 });
             return Task.FromResult(new RejoinResult(true, null));
         });
 
@@ -393,18 +442,23 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
             return new RejoinResult(true, null);
         });
 
-        var late = await Assert.ThrowsAsync<PgClusterException>(() => RejoinAsync(RepairMethod.Clone, RejoinMethod.Clone).WaitAsync(TimeSpan.FromSeconds(30), Token));
+        var late = await Assert.ThrowsAsync<PgClusterException>(
+            () => RejoinAsync(RepairMethod.Clone, RejoinMethod.Clone).WaitAsync(TimeSpan.FromSeconds(30), Token));
         Assert.Equal(Reason.StepTimeout, late.Reason);
-        Assert.Contains("Pacemaker did not start the server of pg01 within 0.2 s: STOP, no data-status; no space is left", late.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "Pacemaker did not start the server of pg01 within 0.2 s: STOP, no data-status; no space is left", late.Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_server_that_Pacemaker_does_not_stop_is_not_waited_for_for_ever()
     {
         Inspected(own: "0/3000200", fork: "0/3000100");
-        _server.ProbeAsync(Token).ReturnsForAnyArgs(new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, PostmasterPid = 7 });
+        _server.ProbeAsync(Token)
+            .ReturnsForAnyArgs(new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, PostmasterPid = 7 });
 
-        var late = await Assert.ThrowsAsync<PgClusterException>(() => RejoinAsync(RepairMethod.Rewind, RejoinMethod.Rewind).WaitAsync(TimeSpan.FromSeconds(30), Token));
+        var late = await Assert.ThrowsAsync<PgClusterException>(
+            () => RejoinAsync(RepairMethod.Rewind, RejoinMethod.Rewind).WaitAsync(TimeSpan.FromSeconds(30), Token));
         Assert.Contains("Pacemaker did not stop the server of pg01", late.Message, StringComparison.Ordinal);
         Assert.Equal(["standby True", "standby False"], _done);
     }
@@ -423,7 +477,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     private Task<RejoinOutcome> RejoinAsync(RepairMethod asked, RejoinMethod planned)
     {
         var held = Put("/master/lock", "");
-        return _agent.Commands.RejoinAsync(new OperationToken("op1", held.Key, held.CreateRevision), Primary, new RejoinOrder(asked, planned, null, false), Token);
+        return _agent.Commands.RejoinAsync(
+            new OperationToken("op1", held.Key, held.CreateRevision), Primary, new RejoinOrder(asked, planned, null, false), Token);
     }
 
     /// <summary>Pacemaker could not start the server of pg01.</summary>
@@ -450,9 +505,19 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
 
     private void HasLockFile() => _pacemaker.HasLockFile(default!).ReturnsForAnyArgs(_ => !_done.Contains("rm"));
 
-    private void Inspected(string own, string fork) => _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(_ => Task.FromResult(new RejoinSituation(
-        new RejoinNode { SystemIdentifier = "1", CanBeRewound = true, CleanShutdown = true, Role = NodeRole.Standby, History = new TimelineHistory(1, []), WalEnd = Lsn.Parse(own), Checkpoint = Lsn.Parse("0/3000028") },
-        new RejoinUpstream("pg02", "1", new TimelineHistory(2, [new TimelineSwitch(1, Lsn.Parse(fork))]), Lsn.Parse("0/4000000")))));
+    private void Inspected(string own, string fork) =>
+        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(_ => Task.FromResult(new RejoinSituation(
+            new RejoinNode
+            {
+                SystemIdentifier = "1",
+                CanBeRewound = true,
+                CleanShutdown = true,
+                Role = NodeRole.Standby,
+                History = new TimelineHistory(1, []),
+                WalEnd = Lsn.Parse(own),
+                Checkpoint = Lsn.Parse("0/3000028")
+            },
+            new RejoinUpstream("pg02", "1", new TimelineHistory(2, [new TimelineSwitch(1, Lsn.Parse(fork))]), Lsn.Parse("0/4000000")))));
 
     private async Task RunUntilAsync(Func<bool> condition)
     {

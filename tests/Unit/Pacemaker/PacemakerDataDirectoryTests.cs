@@ -45,9 +45,12 @@ public sealed class PacemakerDataDirectoryTests
 
         var error = await Assert.ThrowsAsync<PgClusterException>(() => CompleteAsync(Node, "other"));
         Assert.Equal((Reason.InvalidConfiguration, "pg01"), (error.Reason, error.Target));
-        Assert.StartsWith("node pg01 has no data_directory, and Pacemaker does not say which it is: Pacemaker runs no resource other", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "node pg01 has no data_directory, and Pacemaker does not say which it is: Pacemaker runs no resource other", error.Message,
+            StringComparison.Ordinal);
     }
 
     private Task<NodeConfig> CompleteAsync(NodeConfig node, string resource = "") => PacemakerDataDirectory.CompleteAsync(
-        node, _pacemaker, new PacemakerConfig { Resource = resource, PollInterval = TimeSpan.FromMilliseconds(1) }, TimeProvider.System, NullLogger.Instance, TestContext.Current.CancellationToken);
+        node, _pacemaker, new PacemakerConfig { Resource = resource, PollInterval = TimeSpan.FromMilliseconds(1) }, TimeProvider.System,
+        NullLogger.Instance, TestContext.Current.CancellationToken);
 }

@@ -14,7 +14,9 @@ public sealed class PacemakerFailoverPlanTests
 
         Assert.Null(plan.Refusal);
         Assert.Equal(("pg01", "pg03", false), (plan.From, plan.To, plan.Forced));
-        Assert.Equal(["lock", "recheck", "checkpoint", "pause", "move", "promote", "repoint", "resume", "publish", "clear", "settle"], plan.Steps.Select(s => s.Name));
+        Assert.Equal(
+            ["lock", "recheck", "checkpoint", "pause", "move", "promote", "repoint", "resume", "publish", "clear", "settle"],
+            plan.Steps.Select(s => s.Name));
         Assert.Equal(["promote"], plan.Steps.Where(s => s.PointOfNoReturn).Select(s => s.Name));
         Assert.Equal("pg01,pg02", plan.Steps[^1].Node);
         Assert.All(plan.Steps.Where(s => s.Name is "lock" or "pause" or "move"), s => Assert.NotEmpty(s.Undo));
@@ -23,7 +25,8 @@ public sealed class PacemakerFailoverPlanTests
     [Fact]
     public void Nobody_waits_for_a_node_on_which_Pacemaker_runs_nothing()
     {
-        var plan = Assess(SamplePacemaker.Sound().Seen(p => p with { Members = [.. p.Members.Select(m => m.Name == "pg02" ? m with { IsOnline = false } : m)] }));
+        var plan = Assess(SamplePacemaker.Sound()
+            .Seen(p => p with { Members = [.. p.Members.Select(m => m.Name == "pg02" ? m with { IsOnline = false } : m)] }));
 
         Assert.Equal("pg01", plan.Steps[^1].Node);
     }
@@ -34,7 +37,8 @@ public sealed class PacemakerFailoverPlanTests
         var refused = Assess(SamplePacemaker.Sound(), new FailoverRequest { Target = "pg02" });
 
         Assert.Equal(Reason.TargetNotEligible, refused.Refusal!.Reason);
-        Assert.Contains("Pacemaker does not have it as the synchronous standby: HS:potential", refused.Refusal!.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "Pacemaker does not have it as the synchronous standby: HS:potential", refused.Refusal!.Message, StringComparison.Ordinal);
         Assert.Equal(Reason.NodeNotFound, Assess(SamplePacemaker.Sound(), new FailoverRequest { Target = "pg09" }).Refusal!.Reason);
     }
 
@@ -42,18 +46,40 @@ public sealed class PacemakerFailoverPlanTests
     {
         { "no Pacemaker", v => v.Seen(p => p with { Error = "cibadmin failed" }), Reason.PacemakerUnavailable, "pg01: cibadmin failed" },
         { "maintenance", v => v.Seen(p => p with { InMaintenance = true }), Reason.PreflightFailed, "maintenance mode" },
-        { "a constraint is left", v => v.Seen(p => p with { Moves = ["cli-prefer-msPostgresql"] }), Reason.PreflightFailed, "cli-prefer-msPostgresql" },
-        { "another primary there", v => v.Seen(p => p with { Primary = "pg02" }), Reason.PreflightFailed, "Pacemaker has pg02 as the primary, and pg01 runs as one" },
-        { "the target has failed", v => v.Seen(p => p with { Members = [.. p.Members.Select(m => m.Name == "pg03" ? m with { Failures = new Dictionary<string, int> { ["start"] = int.MaxValue } } : m)] }), Reason.PreflightFailed, "start until Pacemaker gave up" },
+        {
+            "a constraint is left", v => v.Seen(p => p with { Moves = ["cli-prefer-msPostgresql"] }), Reason.PreflightFailed,
+            "cli-prefer-msPostgresql"
+        },
+        {
+            "another primary there", v => v.Seen(p => p with { Primary = "pg02" }), Reason.PreflightFailed,
+            "Pacemaker has pg02 as the primary, and pg01 runs as one"
+        },
+        {
+            "the target has failed",
+            v => v.Seen(p => p with
+            {
+                Members =
+                [
+                    .. p.Members.Select(
+                        m => m.Name == "pg03" ? m with { Failures = new Dictionary<string, int> { ["start"] = int.MaxValue } } : m)
+                ]
+            }),
+            Reason.PreflightFailed, "start until Pacemaker gave up"
+        },
         { "nobody runs", v => v.Down("pg01"), Reason.NoPrimary, "no node runs as a primary" },
-        { "nobody is synchronous", v => v.Seen(p => p with { Members = [.. p.Members.Select(m => m with { SyncState = SyncState.Async })] }), Reason.NoEligibleCandidate, "HS:sync" },
+        {
+            "nobody is synchronous",
+            v => v.Seen(p => p with { Members = [.. p.Members.Select(m => m with { SyncState = SyncState.Async })] }),
+            Reason.NoEligibleCandidate, "HS:sync"
+        },
         { "an agent is silent", v => v.Silent("pg02"), Reason.AgentUnreachable, "pg02" },
     };
 
     [Fact]
     public void What_an_earlier_move_of_something_else_left_is_in_nobody_s_way_and_can_be_removed_by_what_is_said()
     {
-        var plan = Assess(SamplePacemaker.Sound().Seen(p => p with { OtherMoves = [new CibConstraint("cli-ban-PgBouncerVIP-on-pg01", "PgBouncerVIP")] }));
+        var plan = Assess(
+            SamplePacemaker.Sound().Seen(p => p with { OtherMoves = [new CibConstraint("cli-ban-PgBouncerVIP-on-pg01", "PgBouncerVIP")] }));
 
         Assert.NotEmpty(plan.Steps);
         var left = plan.Checks.Single(c => c.Evidence.Contains("PgBouncerVIP", StringComparison.Ordinal));
@@ -63,13 +89,17 @@ public sealed class PacemakerFailoverPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void What_stands_in_the_way_is_said_and_nothing_is_planned(string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
+    internal void What_stands_in_the_way_is_said_and_nothing_is_planned(
+        string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
     {
         var assessment = Assess(change(SamplePacemaker.Sound()));
 
         Assert.True(assessment.Steps.Count == 0, what);
-        Assert.Contains(assessment.Checks, c => c.Status == CheckStatus.Failed && c.Reason == reason && c.Evidence.Contains(evidence, StringComparison.Ordinal));
+        Assert.Contains(
+            assessment.Checks,
+            c => c.Status == CheckStatus.Failed && c.Reason == reason && c.Evidence.Contains(evidence, StringComparison.Ordinal));
     }
 
-    private static OperationPlan Assess(ClusterView view, FailoverRequest? request = null) => Plans.Of(view, request ?? new FailoverRequest(), new FailoverConfig());
+    private static OperationPlan Assess(ClusterView view, FailoverRequest? request = null) =>
+        Plans.Of(view, request ?? new FailoverRequest(), new FailoverConfig());
 }

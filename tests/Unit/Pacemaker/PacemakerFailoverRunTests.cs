@@ -19,7 +19,16 @@ public sealed class PacemakerFailoverRunTests
     {
         Name = "shop",
         Manager = ClusterManager.Pacemaker,
-        Nodes = [.. Enumerable.Range(1, 3).Select(i => new NodeConfig { Name = $"pg0{i}", Host = $"10.0.0.{i}", Agent = new HostPort($"10.0.0.{i}", 8080), Http = new HostPort($"10.0.0.{i}", 8432) })],
+        Nodes =
+        [
+            .. Enumerable.Range(1, 3).Select(i => new NodeConfig
+            {
+                Name = $"pg0{i}",
+                Host = $"10.0.0.{i}",
+                Agent = new HostPort($"10.0.0.{i}", 8080),
+                Http = new HostPort($"10.0.0.{i}", 8432)
+            })
+        ],
         Failover = new FailoverConfig { HealthCheckTimeout = TimeSpan.FromMilliseconds(500) },
     };
 
@@ -33,7 +42,8 @@ public sealed class PacemakerFailoverRunTests
         _store.GetHealthAsync(Token).ReturnsForAnyArgs(new StoreHealth(true, 10, []));
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs((StoreLockState?)null);
         _store.ListAsync(default!, Token).ReturnsForAnyArgs(new StoreRange([], 1));
-        _store.GetAsync(default!, Token).ReturnsForAnyArgs(c => c.ArgAt<string>(0) == "/master" ? new StoreEntry("/master", $"10.0.0.{_primary[^1]}", 1, 1, 1) : null);
+        _store.GetAsync(default!, Token)
+            .ReturnsForAnyArgs(c => c.ArgAt<string>(0) == "/master" ? new StoreEntry("/master", $"10.0.0.{_primary[^1]}", 1, 1, 1) : null);
         foreach (var name in _config.Nodes.Select(n => n.Name))
         {
             var node = Substitute.For<INodeAgent>();
@@ -67,7 +77,8 @@ public sealed class PacemakerFailoverRunTests
     [Fact]
     public async Task Hosts_that_are_gone_keep_nobody_from_taking_the_constraint_back()
     {
-        _agents["pg03"].WaitForPromotionAsync(default!, default!, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "it is gone"));
+        _agents["pg03"].WaitForPromotionAsync(default!, default!, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "it is gone"));
         foreach (var gone in new[] { "pg01", "pg03" })
         {
             _agents[gone].ClearMoveAsync(Token).ReturnsForAnyArgs(c => Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(0)));
@@ -95,8 +106,26 @@ public sealed class PacemakerFailoverRunTests
     {
         var lsn = new Lsn(0x3000100);
         string[] standbys = [.. _config.Nodes.Select(n => n.Name).Where(n => n != _primary)];
-        var server = new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Timeline = 5, Lsn = lsn, ReplayLsn = lsn, UpstreamAddress = $"10.0.0.{_primary[^1]}:5432" };
-        return new NodeReport(name, name == _primary ? server with { Role = NodeRole.Primary, UpstreamAddress = null, Standbys = [.. standbys.Select(s => new ReplicationPeer(s, "streaming", Part(s), lsn, lsn, lsn))] } : server, "1", DateTimeOffset.UnixEpoch)
+        var server = new PostgresStatus
+        {
+            State = NodeState.Running,
+            Role = NodeRole.Standby,
+            Timeline = 5,
+            Lsn = lsn,
+            ReplayLsn = lsn,
+            UpstreamAddress = $"10.0.0.{_primary[^1]}:5432"
+        };
+        return new NodeReport(
+            name,
+            name == _primary
+                ? server with
+                {
+                    Role = NodeRole.Primary,
+                    UpstreamAddress = null,
+                    Standbys = [.. standbys.Select(s => new ReplicationPeer(s, "streaming", Part(s), lsn, lsn, lsn))]
+                }
+                : server,
+            "1", DateTimeOffset.UnixEpoch)
         {
             Pacemaker = new PacemakerReport
             {
@@ -105,7 +134,12 @@ public sealed class PacemakerFailoverRunTests
                 Group = "msPostgresql",
                 Primary = _primary,
                 Synchronous = standbys[^1],
-                Members = [.. _config.Nodes.Select(n => new PacemakerMember(n.Name, true, false, n.Name == _primary ? NodeRole.Primary : NodeRole.Standby, Part(n.Name), new Dictionary<string, int>(), "") { State = NodeState.Running })],
+                Members =
+                [
+                    .. _config.Nodes.Select(n => new PacemakerMember(
+                        n.Name, true, false, n.Name == _primary ? NodeRole.Primary : NodeRole.Standby, Part(n.Name),
+                        new Dictionary<string, int>(), "") { State = NodeState.Running })
+                ],
             },
         };
 

@@ -5,7 +5,8 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 
 public sealed class PacemakerRolesTests
 {
-    // Each server by the letters of its role: P primary, S synchronous, A asynchronous, N a standby that does not stream, - stopped, x away.
+    // Each server by the letters of its role: P primary, S synchronous, A asynchronous, N a standby that does not stream, - stopped, x
+    // away.
     [Theory]
     [InlineData("healthy", "SPA")]
     [InlineData("healthy-again", "APS")]
@@ -66,7 +67,8 @@ public sealed class PacemakerRolesTests
     [Fact]
     public void Two_primaries_are_said()
     {
-        var refused = Assert.Throws<PgClusterException>(() => PacemakerRoles.Of(Cib.Parse(RecordedCib.Read("healthy").Replace("HS:sync", "PRI", StringComparison.Ordinal))));
+        var refused = Assert.Throws<PgClusterException>(
+            () => PacemakerRoles.Of(Cib.Parse(RecordedCib.Read("healthy").Replace("HS:sync", "PRI", StringComparison.Ordinal))));
 
         Assert.Equal(Reason.SplitBrain, refused.Reason);
         Assert.Contains("pg01 and pg02", refused.Message, StringComparison.Ordinal);
@@ -77,24 +79,32 @@ public sealed class PacemakerRolesTests
     [InlineData("Postgresql")]
     [InlineData("msPostgresql")]
     public void The_resource_is_found_by_itself_by_its_name_and_by_that_of_its_clone(string name) =>
-        Assert.Equal(new PgsqlResource("Postgresql", "msPostgresql", "/var/lib/postgresql/tmp", "/var/lib/postgresql/main") { IsSynchronous = true }, PacemakerRoles.Of(RecordedCib.Parse("healthy"), new PacemakerConfig { Resource = name }).Resource);
+        Assert.Equal(
+            new PgsqlResource("Postgresql", "msPostgresql", "/var/lib/postgresql/tmp", "/var/lib/postgresql/main") { IsSynchronous = true },
+            PacemakerRoles.Of(RecordedCib.Parse("healthy"), new PacemakerConfig { Resource = name }).Resource);
 
     [Fact]
     public void A_resource_that_is_not_there_or_cannot_be_promoted_is_refused()
     {
         var healthy = RecordedCib.Read("healthy");
-        var plain = healthy.Replace("<master id", "<clone id", StringComparison.Ordinal).Replace("</master>", "</clone>", StringComparison.Ordinal);
+        var plain = healthy.Replace("<master id", "<clone id", StringComparison.Ordinal)
+            .Replace("</master>", "</clone>", StringComparison.Ordinal);
 
         Assert.Contains("of that agent there is Postgresql", Refusal(healthy, "pgsql"), StringComparison.Ordinal);
-        Assert.Contains("there is none", Refusal(healthy.Replace("type=\"pgsql\"", "type=\"pgsqlms\"", StringComparison.Ordinal), ""), StringComparison.Ordinal);
+        Assert.Contains(
+            "there is none", Refusal(healthy.Replace("type=\"pgsql\"", "type=\"pgsqlms\"", StringComparison.Ordinal), ""),
+            StringComparison.Ordinal);
         Assert.Contains("promotable=true", Refusal(plain, ""), StringComparison.Ordinal);
         Assert.Equal(
             "msPostgresql",
-            PacemakerRoles.Of(Cib.Parse(plain.Replace("name=\"clone-node-max\" value=\"1\"", "name=\"promotable\" value=\"true\"", StringComparison.Ordinal))).Resource.Group);
+            PacemakerRoles.Of(Cib.Parse(
+                plain.Replace("name=\"clone-node-max\" value=\"1\"", "name=\"promotable\" value=\"true\"", StringComparison.Ordinal)))
+                .Resource.Group);
 
         static string Refusal(string xml, string resource)
         {
-            var refused = Assert.Throws<PgClusterException>(() => PacemakerRoles.Of(Cib.Parse(xml), new PacemakerConfig { Resource = resource }));
+            var refused = Assert.Throws<PgClusterException>(
+                () => PacemakerRoles.Of(Cib.Parse(xml), new PacemakerConfig { Resource = resource }));
             Assert.Equal(Reason.InvalidConfiguration, refused.Reason);
             return refused.Message;
         }
@@ -118,11 +128,17 @@ public sealed class PacemakerRolesTests
     {
         // As pgsql-cluster-manager looks for it: a value that outlives its node.
         var latest = new PacemakerConfig { PrimaryXpath = "/cib/configuration/nodes/node[instance_attributes/nvpair[@value='LATEST']]" };
-        var streaming = new PacemakerConfig { SynchronousXpath = "/cib/configuration/nodes/node[instance_attributes/nvpair[@value='STREAMING|SYNC']]" };
+        var streaming =
+            new PacemakerConfig { SynchronousXpath = "/cib/configuration/nodes/node[instance_attributes/nvpair[@value='STREAMING|SYNC']]" };
 
-        Assert.Equal(PacemakerRoles.Of(RecordedCib.Parse("healthy")).Primary!.Node.Name, PacemakerRoles.Of(RecordedCib.Parse("healthy"), latest).Primary!.Node.Name);
-        Assert.Equal(PacemakerRoles.Of(RecordedCib.Parse("healthy")).Synchronous!.Node.Name, PacemakerRoles.Of(RecordedCib.Parse("healthy"), streaming).Synchronous!.Node.Name);
+        Assert.Equal(
+            PacemakerRoles.Of(RecordedCib.Parse("healthy")).Primary!.Node.Name,
+            PacemakerRoles.Of(RecordedCib.Parse("healthy"), latest).Primary!.Node.Name);
+        Assert.Equal(
+            PacemakerRoles.Of(RecordedCib.Parse("healthy")).Synchronous!.Node.Name,
+            PacemakerRoles.Of(RecordedCib.Parse("healthy"), streaming).Synchronous!.Node.Name);
         Assert.Null(PacemakerRoles.Of(RecordedCib.Parse("primary-host-off-just-noticed"), latest).Primary);
-        Assert.Null(PacemakerRoles.Of(RecordedCib.Parse("healthy"), new PacemakerConfig { PrimaryXpath = "//node[@uname='pg09']" }).Primary);
+        Assert.Null(
+            PacemakerRoles.Of(RecordedCib.Parse("healthy"), new PacemakerConfig { PrimaryXpath = "//node[@uname='pg09']" }).Primary);
     }
 }

@@ -3,7 +3,9 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>What is asked of the tools, by scripts that stand in for them; the tools themselves are in tests/Integration/Pacemaker.</summary>
+/// <summary>
+/// What is asked of the tools, by scripts that stand in for them; the tools themselves are in tests/Integration/Pacemaker.
+/// </summary>
 public sealed class PacemakerToolsTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("pacemaker-tools").FullName;
@@ -37,12 +39,15 @@ public sealed class PacemakerToolsTests : IDisposable
     {
         Script("corosync-cfgtool", "exit 0");
 
-        Assert.Contains("no address of node 9", (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("9", Token))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "no address of node 9", (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("9", Token))).Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_tool_that_is_not_there_is_named() =>
-        Assert.Equal(Reason.MissingProgram, (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("1", Token))).Reason);
+        Assert.Equal(
+            Reason.MissingProgram, (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("1", Token))).Reason);
 
     [Fact]
     public async Task A_query_that_fails_says_why()
@@ -59,7 +64,8 @@ public sealed class PacemakerToolsTests : IDisposable
     {
         Script("cibadmin", "exec sleep 60");
 
-        var failed = await Assert.ThrowsAsync<PgClusterException>(() => Tools(new PacemakerConfig { QueryTimeout = TimeSpan.FromMilliseconds(200) }).ReadAsync(Token));
+        var failed = await Assert.ThrowsAsync<PgClusterException>(
+            () => Tools(new PacemakerConfig { QueryTimeout = TimeSpan.FromMilliseconds(200) }).ReadAsync(Token));
         Assert.Equal(Reason.PacemakerUnavailable, failed.Reason);
     }
 
@@ -70,7 +76,11 @@ public sealed class PacemakerToolsTests : IDisposable
 
         await Tools().MoveAsync("msPostgresql", "pg02", TimeSpan.FromSeconds(24.2), Token);
         Assert.Equal(
-            ["--move --promoted --resource msPostgresql --node pg02 --lifetime PT25S", "--move --master --resource msPostgresql --node pg02 --lifetime PT25S"], Asked("crm_resource"));
+            [
+                "--move --promoted --resource msPostgresql --node pg02 --lifetime PT25S",
+                "--move --master --resource msPostgresql --node pg02 --lifetime PT25S"
+            ],
+            Asked("crm_resource"));
     }
 
     [Fact]
@@ -101,9 +111,12 @@ public sealed class PacemakerToolsTests : IDisposable
     {
         Script("cibadmin", "echo '<cib/>'");
         Script("crm_resource", "cp \"$CIB_file\" \"$0.copy\"");
-        Script("crm_simulate", "printf 'Transition Summary:\\n  * Promote Postgresql:1 ( Unpromoted -> Promoted pg02 )\\n\\n'; test -f \"$3\"");
+        Script(
+            "crm_simulate",
+            "printf 'Transition Summary:\\n  * Promote Postgresql:1 ( Unpromoted -> Promoted pg02 )\\n\\n'; test -f \"$3\"");
 
-        Assert.Equal(["Promote Postgresql:1 ( Unpromoted -> Promoted pg02 )"], await Tools().SimulateMoveAsync("msPostgresql", "pg02", Token));
+        Assert.Equal(
+            ["Promote Postgresql:1 ( Unpromoted -> Promoted pg02 )"], await Tools().SimulateMoveAsync("msPostgresql", "pg02", Token));
         Assert.Equal("<cib/>\n", await File.ReadAllTextAsync(Path.Combine(_directory, "crm_resource.copy"), Token));
         Assert.Equal(["--move --promoted --resource msPostgresql --node pg02"], Asked("crm_resource"));
     }
@@ -138,7 +151,8 @@ public sealed class PacemakerToolsTests : IDisposable
         Assert.False(tools.HasLockFile(_directory));
     }
 
-    private PacemakerTools Tools(PacemakerConfig? options = null) => new(options ?? new PacemakerConfig { QueryTimeout = TimeSpan.FromSeconds(30) }, TimeProvider.System, _directory);
+    private PacemakerTools Tools(PacemakerConfig? options = null) =>
+        new(options ?? new PacemakerConfig { QueryTimeout = TimeSpan.FromSeconds(30) }, TimeProvider.System, _directory);
 
     private string[] Asked(string tool) => File.ReadAllLines(Path.Combine(_directory, tool + ".asked"));
 

@@ -21,7 +21,16 @@ public sealed class PgcmNodesTests
     {
         Name = "shop",
         Manager = ClusterManager.Pacemaker,
-        Nodes = [.. Enumerable.Range(1, 3).Select(i => new NodeConfig { Name = $"pg0{i}", Host = $"10.0.0.{i}", Agent = new HostPort($"10.0.0.{i}", 8080), Http = new HostPort($"10.0.0.{i}", 8432) })],
+        Nodes =
+        [
+            .. Enumerable.Range(1, 3).Select(i => new NodeConfig
+            {
+                Name = $"pg0{i}",
+                Host = $"10.0.0.{i}",
+                Agent = new HostPort($"10.0.0.{i}", 8080),
+                Http = new HostPort($"10.0.0.{i}", 8432)
+            })
+        ],
     };
 
     private PacemakerReport _pacemaker = new()
@@ -32,14 +41,20 @@ public sealed class PgcmNodesTests
         Group = "msPostgresql",
         Primary = "pg01",
         Synchronous = "pg03",
-        Members = [Member("pg01", NodeRole.Primary, SyncState.None, "PRI"), Member("pg02", NodeRole.Standby, SyncState.Potential, "HS:potential"), Member("pg03", NodeRole.Standby, SyncState.Sync, "HS:sync")],
+        Members =
+        [
+            Member("pg01", NodeRole.Primary, SyncState.None, "PRI"), Member("pg02", NodeRole.Standby, SyncState.Potential, "HS:potential"),
+            Member("pg03", NodeRole.Standby, SyncState.Sync, "HS:sync")
+        ],
     };
 
     public PgcmNodesTests()
     {
-        _store.GetHealthAsync(Token).ReturnsForAnyArgs(new StoreHealth(true, 10, [new StoreEndpointHealth("http://127.0.0.1:2379", true, true, "3.4", "")]));
+        _store.GetHealthAsync(Token)
+            .ReturnsForAnyArgs(new StoreHealth(true, 10, [new StoreEndpointHealth("http://127.0.0.1:2379", true, true, "3.4", "")]));
         _store.ListAsync(default!, Token).ReturnsForAnyArgs(new StoreRange([], 1));
-        _store.GetAsync("/master", Token).ReturnsForAnyArgs(c => c.ArgAt<string>(0) == "/master" ? new StoreEntry("/master", "10.0.0.1", 1, 1, 1) : null);
+        _store.GetAsync("/master", Token)
+            .ReturnsForAnyArgs(c => c.ArgAt<string>(0) == "/master" ? new StoreEntry("/master", "10.0.0.1", 1, 1, 1) : null);
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -50,7 +65,9 @@ public sealed class PgcmNodesTests
         var nodes = await ObserveAsync("pg02", "pg03");
 
         Assert.Equal((NodeRole.Primary, NodeState.Running), (nodes[0].Node.Role, nodes[0].Node.State));
-        Assert.Equal((true, NodeRole.Standby, NodeState.Running, SyncState.Sync), (nodes[2].IsPgcm, nodes[2].Node.Role, nodes[2].Node.State, nodes[2].Node.SyncState));
+        Assert.Equal(
+            (true, NodeRole.Standby, NodeState.Running, SyncState.Sync),
+            (nodes[2].IsPgcm, nodes[2].Node.Role, nodes[2].Node.State, nodes[2].Node.SyncState));
         Assert.Equal(("pg01", 5, 0x100L), (nodes[2].Node.Upstream, nodes[2].Node.Timeline, nodes[2].Node.LagBytes));
         Assert.Equal("pgsql-cluster-manager's agent; as pg01 sees it in Pacemaker: HS:sync", nodes[2].Node.Evidence);
         Assert.Equal(SyncState.Potential, nodes[1].Node.SyncState);
@@ -71,7 +88,9 @@ public sealed class PgcmNodesTests
     {
         var nodes = await ObserveAsync("pg01", "pg02");
 
-        Assert.Equal((true, NodeRole.Primary, NodeState.Running, 5), (nodes[0].IsPgcm, nodes[0].Node.Role, nodes[0].Node.State, nodes[0].Node.Timeline));
+        Assert.Equal(
+            (true, NodeRole.Primary, NodeState.Running, 5),
+            (nodes[0].IsPgcm, nodes[0].Node.Role, nodes[0].Node.State, nodes[0].Node.Timeline));
         Assert.Equal("pgsql-cluster-manager's agent; as pg03 sees it in Pacemaker: PRI", nodes[0].Node.Evidence);
         Assert.Equal((false, SyncState.Sync), (nodes[2].IsPgcm, nodes[2].Node.SyncState));
         Assert.Equal(("pg01", SyncState.Potential), (nodes[1].Node.Upstream, nodes[1].Node.SyncState));
@@ -101,7 +120,9 @@ public sealed class PgcmNodesTests
         Assert.Equal(("pg01", "pg03"), (plan.From, plan.To));
         Assert.Equal(["lock", "recheck", "checkpoint", "move", "promote", "publish", "clear", "settle"], plan.Steps.Select(s => s.Name));
         Assert.Equal("pg01,pg02", plan.Steps[^1].Node);
-        Assert.Equal(theirs, plan.Checks.Where(c => c is { Name: "AgentOfOurs", Status: CheckStatus.Warning }).Select(c => c.Evidence.Split(' ')[3]));
+        Assert.Equal(
+            theirs,
+            plan.Checks.Where(c => c is { Name: "AgentOfOurs", Status: CheckStatus.Warning }).Select(c => c.Evidence.Split(' ')[3]));
     }
 
     [Fact]
@@ -114,7 +135,9 @@ public sealed class PgcmNodesTests
 
         // Nobody removes its lock file.
         Assert.Equal("pg02", plan.Steps[^1].Node);
-        Assert.All(plan.Checks.Where(c => c.Name is "Slots" or "Archiver" or "PauseBlockers" or "AgentOfOurs"), c => Assert.Equal(CheckStatus.Warning, c.Status));
+        Assert.All(
+            plan.Checks.Where(c => c.Name is "Slots" or "Archiver" or "PauseBlockers" or "AgentOfOurs"),
+            c => Assert.Equal(CheckStatus.Warning, c.Status));
         Assert.Contains(plan.Checks, c => c.Evidence.Contains("stays down after the move", StringComparison.Ordinal));
         Assert.Contains("how much it has to replay is not known", plan.Candidates.Single(c => c.Node == "pg03").Reasons);
 
@@ -125,9 +148,14 @@ public sealed class PgcmNodesTests
     [Fact]
     public async Task Nobody_but_the_synchronous_standby_is_a_target_there_either()
     {
-        Assert.Equal(Reason.TargetNotEligible, (await AssessAsync(new FailoverRequest { Target = "pg02" }, "pg02", "pg03")).Refusal!.Reason);
+        Assert.Equal(
+            Reason.TargetNotEligible, (await AssessAsync(new FailoverRequest { Target = "pg02" }, "pg02", "pg03")).Refusal!.Reason);
 
-        _pacemaker = _pacemaker with { Members = [.. _pacemaker.Members.Select(m => m with { SyncState = m.Role == NodeRole.Standby ? SyncState.Async : SyncState.None })] };
+        _pacemaker = _pacemaker with
+        {
+            Members =
+                [.. _pacemaker.Members.Select(m => m with { SyncState = m.Role == NodeRole.Standby ? SyncState.Async : SyncState.None })]
+        };
         Assert.Equal(Reason.NoEligibleCandidate, (await AssessAsync(new FailoverRequest(), "pg02", "pg03")).Refusal!.Reason);
     }
 
@@ -135,9 +163,13 @@ public sealed class PgcmNodesTests
     public async Task A_pooler_that_nobody_sees_is_paused_and_warned_of_and_its_proxy_is_not_asked_for()
     {
         var keeper = Substitute.For<IPoolerAgent>();
-        keeper.GetAsync(Token).ReturnsForAnyArgs(new PoolerInfo { Cluster = "shop", Name = "pg02", Host = "10.0.0.2", Port = 6432, State = PoolerState.Active, IsPgcm = true });
+        keeper.GetAsync(Token).ReturnsForAnyArgs(
+            new PoolerInfo { Cluster = "shop", Name = "pg02", Host = "10.0.0.2", Port = 6432, State = PoolerState.Active, IsPgcm = true });
         _peers.Pooler(default!, default!).ReturnsForAnyArgs(keeper);
-        var plan = (await AssessAsync(new FailoverRequest(), _config with { Poolers = [new PoolerConfig { Name = "pg02", Host = "10.0.0.2", Keeper = new HostPort("10.0.0.2", 8080) }] }, "pg02"));
+        var plan = (await AssessAsync(
+            new FailoverRequest(),
+            _config with { Poolers = [new PoolerConfig { Name = "pg02", Host = "10.0.0.2", Keeper = new HostPort("10.0.0.2", 8080) }] },
+            "pg02"));
 
         Assert.Null(plan.Refusal);
         Assert.Equal(CheckStatus.Warning, plan.Checks.Single(c => c.Name == "PoolerUnseen").Status);
@@ -155,10 +187,14 @@ public sealed class PgcmNodesTests
         Assert.Equal(["Promote pg03"], await agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)));
 
         ours.SimulateMoveAsync(default!, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.NoQuorum, "no"));
-        Assert.Equal(Reason.NoQuorum, (await Assert.ThrowsAsync<PgClusterException>(() => agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
+        Assert.Equal(
+            Reason.NoQuorum,
+            (await Assert.ThrowsAsync<PgClusterException>(() => agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
 
         agents = new PacemakerAgents(_ => theirs, _config);
-        Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
+        Assert.Equal(
+            Reason.ForeignAgent,
+            (await Assert.ThrowsAsync<PgClusterException>(() => agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
     }
 
     [Fact]
@@ -178,12 +214,15 @@ public sealed class PgcmNodesTests
     {
         Script("pg02");
         _peers.PostgresAnswersAsync("10.0.0.2", 5432, Arg.Any<CancellationToken>()).Returns(true);
-        var probe = (await new NodeProber(_peers, _config, TimeSpan.FromSeconds(10), TimeProvider.System).ProbeAsync([_config.Nodes[1], _config.Nodes[2]], Token)).ToArray();
+        var probe = (await new NodeProber(_peers, _config, TimeSpan.FromSeconds(10), TimeProvider.System)
+            .ProbeAsync([_config.Nodes[1], _config.Nodes[2]], Token))
+            .ToArray();
 
         Assert.Equal([true, false], probe.Select(p => p.Success));
     }
 
-    private static PacemakerMember Member(string name, NodeRole role, SyncState sync, string evidence) => new(name, true, false, role, sync, new Dictionary<string, int>(), evidence) { State = NodeState.Running };
+    private static PacemakerMember Member(string name, NodeRole role, SyncState sync, string evidence) =>
+        new(name, true, false, role, sync, new Dictionary<string, int>(), evidence) { State = NodeState.Running };
 
     private static PostgresStatus Primary() => new()
     {
@@ -195,7 +234,8 @@ public sealed class PgcmNodesTests
         Evidence = "it writes",
     };
 
-    private static ReplicationPeer Peer(string name) => new(name, "streaming", name == "pg03" ? SyncState.Sync : SyncState.Potential, Written, Written, new Lsn(Written.Value - 0x100));
+    private static ReplicationPeer Peer(string name) =>
+        new(name, "streaming", name == "pg03" ? SyncState.Sync : SyncState.Potential, Written, Written, new Lsn(Written.Value - 0x100));
 
     private static PostgresStatus Standby() => new()
     {
@@ -208,7 +248,8 @@ public sealed class PgcmNodesTests
         Evidence = "it streams",
     };
 
-    private readonly Dictionary<string, PostgresStatus> _servers = new(StringComparer.Ordinal) { ["pg01"] = Primary(), ["pg02"] = Standby(), ["pg03"] = Standby() };
+    private readonly Dictionary<string, PostgresStatus> _servers =
+        new(StringComparer.Ordinal) { ["pg01"] = Primary(), ["pg02"] = Standby(), ["pg03"] = Standby() };
 
     private void Answers(string node, PostgresStatus status) => _servers[node] = status;
 
@@ -220,11 +261,13 @@ public sealed class PgcmNodesTests
             agent.GetOpenTransactionsAsync(default, Token).ReturnsForAnyArgs([]);
             if (theirs.Contains(name))
             {
-                agent.GetStatusAsync(Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.ForeignAgent, $"the agent of {name} is pgsql-cluster-manager's"));
+                agent.GetStatusAsync(Token)
+                    .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.ForeignAgent, $"the agent of {name} is pgsql-cluster-manager's"));
             }
             else
             {
-                agent.GetStatusAsync(Token).ReturnsForAnyArgs(new NodeReport(name, status, "1", DateTimeOffset.UnixEpoch) { Pacemaker = _pacemaker });
+                agent.GetStatusAsync(Token)
+                    .ReturnsForAnyArgs(new NodeReport(name, status, "1", DateTimeOffset.UnixEpoch) { Pacemaker = _pacemaker });
             }
 
             _peers.Node(name).Returns(agent);

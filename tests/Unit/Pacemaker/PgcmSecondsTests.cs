@@ -11,5 +11,6 @@ public sealed class PgcmSecondsTests
     [InlineData(4.001, 5)]
     [InlineData(25, 25)]
     [InlineData(1e11, int.MaxValue)]
-    public void Pgcm_is_given_whole_seconds_and_never_less_than_was_asked_for(double seconds, int expected) => Assert.Equal(expected, PgcmPoolerAgent.Seconds(TimeSpan.FromSeconds(seconds)));
+    public void Pgcm_is_given_whole_seconds_and_never_less_than_was_asked_for(double seconds, int expected) =>
+        Assert.Equal(expected, PgcmPoolerAgent.Seconds(TimeSpan.FromSeconds(seconds)));
 }

@@ -7,7 +7,8 @@ internal static class RecordedCib
 {
     public static string Read(string name)
     {
-        using var stream = typeof(RecordedCib).Assembly.GetManifestResourceStream(name + ".xml") ?? throw new ArgumentException($"no cluster information base is recorded as {name}", nameof(name));
+        using var stream = typeof(RecordedCib).Assembly.GetManifestResourceStream(name + ".xml")
+            ?? throw new ArgumentException($"no cluster information base is recorded as {name}", nameof(name));
         using var reader = new StreamReader(stream);
         return reader.ReadToEnd();
     }

@@ -5,10 +5,13 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>The sound cluster of <see cref="SampleView"/> under Pacemaker, to change in one place: pg01 is the primary and pg03 synchronous.</summary>
+/// <summary>
+/// The sound cluster of <see cref="SampleView"/> under Pacemaker, to change in one place: pg01 is the primary and pg03 synchronous.
+/// </summary>
 internal static class SamplePacemaker
 {
-    public static ClusterView Sound() => (SampleView.Sound() with { Manager = Scopes.Manager(ClusterManager.Pacemaker), Leader = null }).Seen(p => p);
+    public static ClusterView Sound() =>
+        (SampleView.Sound() with { Manager = Scopes.Manager(ClusterManager.Pacemaker), Leader = null }).Seen(p => p);
 
     /// <summary>The same with every agent seeing Pacemaker otherwise.</summary>
     public static ClusterView Seen(this ClusterView view, Func<PacemakerReport, PacemakerReport> change) => view with
@@ -27,7 +30,9 @@ internal static class SamplePacemaker
         Members =
         [
             new("pg01", true, false, NodeRole.Primary, SyncState.None, new Dictionary<string, int>(), "PRI, LATEST"),
-            new("pg02", true, false, NodeRole.Standby, SyncState.Potential, new Dictionary<string, int>(), "HS:potential, STREAMING|POTENTIAL"),
+            new(
+                "pg02", true, false, NodeRole.Standby, SyncState.Potential, new Dictionary<string, int>(),
+                "HS:potential, STREAMING|POTENTIAL"),
             new("pg03", true, false, NodeRole.Standby, SyncState.Sync, new Dictionary<string, int>(), "HS:sync, STREAMING|SYNC"),
         ],
     };

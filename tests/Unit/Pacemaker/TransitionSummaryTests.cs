@@ -20,7 +20,9 @@ public sealed class TransitionSummaryTests
               * Pseudo action:   msPostgresql_pre_notify_demote_0
             """;
 
-        Assert.Equal(["Promote Postgresql:1 ( Unpromoted -> Promoted pg02 )", "Demote Postgresql:0 ( Promoted -> Unpromoted pg01 )"], TransitionSummary.Read(Output));
+        Assert.Equal(
+            ["Promote Postgresql:1 ( Unpromoted -> Promoted pg02 )", "Demote Postgresql:0 ( Promoted -> Unpromoted pg01 )"],
+            TransitionSummary.Read(Output));
     }
 
     [Theory]

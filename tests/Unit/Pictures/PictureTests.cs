@@ -36,10 +36,15 @@ public sealed class PictureTests
     public void Roles_claim_only_what_the_steps_prove()
     {
         Assert.Equal(["a: primary changing down changing standby", "b: standby changing primary"], Roles(Failover));
-        Assert.Equal(["a: down", "b: standby changing unknown"], Roles(Failover with { Forced = true, Steps = [Step("promote", 1, 1) with { Succeeded = false }] }));
-        Assert.Equal(["a: primary changing down changing primary"], Roles(Failover with { NewPrimary = "a", Steps = [Step("stop", 1, 1), Step("stop", 2, 1) with { Phase = StepPhase.Undo }] }));
+        Assert.Equal(
+            ["a: down", "b: standby changing unknown"],
+            Roles(Failover with { Forced = true, Steps = [Step("promote", 1, 1) with { Succeeded = false }] }));
+        Assert.Equal(
+            ["a: primary changing down changing primary"],
+            Roles(Failover with { NewPrimary = "a", Steps = [Step("stop", 1, 1), Step("stop", 2, 1) with { Phase = StepPhase.Undo }] }));
 
-        static IEnumerable<string> Roles(OperationReport report) => RoleLanes.Of(report).Select(l => $"{l.Name}: {string.Join(' ', l.Roles.Select(r => r.Role))}");
+        static IEnumerable<string> Roles(OperationReport report) =>
+            RoleLanes.Of(report).Select(l => $"{l.Name}: {string.Join(' ', l.Roles.Select(r => r.Role))}");
     }
 
     [Fact]
@@ -61,15 +66,33 @@ public sealed class PictureTests
             string.Join('\n', TopologyTree.Draw(nodes, [pooler, pooler with { Name = "q", PointsTo = "z:1" }], "b")));
 
         static ClusterNode Node(string name, string? upstream) =>
-            new() { Cluster = "shop", Name = name, Host = name, Port = 1, Upstream = upstream, State = NodeState.Running, Role = upstream is null ? NodeRole.Primary : NodeRole.Standby };
+            new()
+            {
+                Cluster = "shop",
+                Name = name,
+                Host = name,
+                Port = 1,
+                Upstream = upstream,
+                State = NodeState.Running,
+                Role = upstream is null ? NodeRole.Primary : NodeRole.Standby
+            };
     }
 
     [Fact]
     public void Text_of_others_is_neither_markup_nor_an_escape_sequence()
     {
         const string Text = "'><i>{0}";
-        var report = Failover with { Cluster = Text, Why = Text, Actor = Text, Error = Text, NewPrimary = Text, Steps = [new(Text, StepPhase.Run, Text, 1, 1, false, Text)] };
-        var page = $"{new OperationArticle(report, null, null).Draw()}{new HistoryArticle([report], March, March.AddDays(1)).Draw(Text, false)}";
+        var report = Failover with
+        {
+            Cluster = Text,
+            Why = Text,
+            Actor = Text,
+            Error = Text,
+            NewPrimary = Text,
+            Steps = [new(Text, StepPhase.Run, Text, 1, 1, false, Text)]
+        };
+        var page =
+            $"{new OperationArticle(report, null, null).Draw()}{new HistoryArticle([report], March, March.AddDays(1)).Draw(Text, false)}";
         Assert.DoesNotContain("<i>", page, StringComparison.Ordinal);
         Assert.Contains("&#39;&gt;&lt;i&gt;{0}", page, StringComparison.Ordinal);
         Assert.Equal(@"\x1b[2J a…", Line.Of("\e[2J\nabc").Add("more").ToTerminal(10, colours: false));
@@ -79,14 +102,23 @@ public sealed class PictureTests
     public void A_month_begins_with_the_last_primary_and_counts_a_handover_once()
     {
         var back = Failover with { StartedAt = March.AddDays(10), OldPrimary = "b", NewPrimary = "a" };
-        OperationReport[] history = [Failover with { StartedAt = March.AddDays(-3) }, back, back with { Kind = "handover", Steps = [Step("failover", 0, 10)] }];
-        Assert.Matches("(?s)>2</b>operations.*>1</b>planned.*>6 s</b>of planned.*>a<.*>21 d<.*>b<.*>10 d<", new HistoryArticle(history, March, March.AddMonths(1)).Draw("", false).ToString());
+        OperationReport[] history =
+            [Failover with { StartedAt = March.AddDays(-3) }, back, back with { Kind = "handover", Steps = [Step("failover", 0, 10)] }];
+        Assert.Matches(
+            "(?s)>2</b>operations.*>1</b>planned.*>6 s</b>of planned.*>a<.*>21 d<.*>b<.*>10 d<",
+            new HistoryArticle(history, March, March.AddMonths(1)).Draw("", false).ToString());
     }
 
     [Fact]
     public void A_short_pause_in_a_long_move_is_enlarged()
     {
-        var move = Failover with { Kind = "switchover", DurationSeconds = 3600, PausedSeconds = 2, Steps = [Step("copy", 0, 3000), Step("stop", 3000, 1), Step("flip", 3001, 1)] };
+        var move = Failover with
+        {
+            Kind = "switchover",
+            DurationSeconds = 3600,
+            PausedSeconds = 2,
+            Steps = [Step("copy", 0, 3000), Step("stop", 3000, 1), Step("flip", 3001, 1)]
+        };
         Assert.Matches("enlarged.*?class='waiting' x='16.67%' width='66.67%'", new OperationArticle(move, null, null).Draw().ToString());
     }
 

@@ -19,7 +19,11 @@ public sealed class PacemakerFilesTests
         Manager = ClusterManager.Pacemaker,
         Synchronous = true,
         Etcd = [],
-        Servers = [new("pg01", 5432, 7432, 8432) { Host = "198.18.0.11" }, new("pg02", 5432, 7432, 8432) { Host = "198.18.0.12" }, new("pg03", 5432, 7432, 8432) { Host = "198.18.0.13" }],
+        Servers =
+        [
+            new("pg01", 5432, 7432, 8432) { Host = "198.18.0.11" }, new("pg02", 5432, 7432, 8432) { Host = "198.18.0.12" },
+            new("pg03", 5432, 7432, 8432) { Host = "198.18.0.13" }
+        ],
         Poolers = [],
     };
 
@@ -27,9 +31,13 @@ public sealed class PacemakerFilesTests
     public void The_first_information_base_is_one_that_is_understood()
     {
         var cib = Cib.Parse(PacemakerFiles.Cib(State, Paths, "/usr/lib/postgresql/15/bin"));
-        Assert.Equal(new PgsqlResource("Postgresql", "msPostgresql", "/var/tmp/demo/this-host/tmp", Paths.DataDirectory) { IsSynchronous = true }, Assert.Single(cib.Servers));
+        Assert.Equal(
+            new PgsqlResource("Postgresql", "msPostgresql", "/var/tmp/demo/this-host/tmp", Paths.DataDirectory) { IsSynchronous = true },
+            Assert.Single(cib.Servers));
         Assert.Equal(Paths.LockFile, cib.Servers[0].TemporaryDirectory + "/PGSQL.lock");
-        Assert.Equal([("1", "pg01", "LATEST"), ("2", "pg02", "DISCONNECT"), ("3", "pg03", "DISCONNECT")], cib.Nodes.Select(n => (n.Id, n.Name, n.Attributes["Postgresql-data-status"])));
+        Assert.Equal(
+            [("1", "pg01", "LATEST"), ("2", "pg02", "DISCONNECT"), ("3", "pg03", "DISCONNECT")],
+            cib.Nodes.Select(n => (n.Id, n.Name, n.Attributes["Postgresql-data-status"])));
         Assert.False(cib.Fences);
         Assert.False(cib.InMaintenance);
         Assert.Empty(cib.Moves);
@@ -39,9 +47,11 @@ public sealed class PacemakerFilesTests
     public void Ids_are_unique_and_standbys_find_the_primary_among_all()
     {
         var document = XDocument.Parse(PacemakerFiles.Cib(State, Paths, "/usr/lib/postgresql/15/bin"));
-        var ids = document.Descendants().Where(e => e.Name.LocalName != "node").Select(e => (string?)e.Attribute("id")).OfType<string>().ToList();
+        var ids = document.Descendants().Where(e => e.Name.LocalName != "node").Select(e => (string?)e.Attribute("id")).OfType<string>()
+            .ToList();
         Assert.Equal(ids.Distinct(), ids);
-        var pairs = document.Descendants("primitive").Single().Element("instance_attributes")!.Elements().ToDictionary(e => (string)e.Attribute("name")!, e => (string)e.Attribute("value")!);
+        var pairs = document.Descendants("primitive").Single().Element("instance_attributes")!.Elements()
+            .ToDictionary(e => (string)e.Attribute("name")!, e => (string)e.Attribute("value")!);
         Assert.Equal("198.18.0.11,198.18.0.12,198.18.0.13", pairs["master_ip"]);
         Assert.StartsWith("target_session_attrs=primary ", pairs["primary_conninfo_opt"], StringComparison.Ordinal);
         Assert.Equal("pg01 pg02 pg03", pairs["node_list"]);
@@ -58,14 +68,16 @@ public sealed class PacemakerFilesTests
     }
 
     [Fact]
-    public void The_resource_agent_keeps_the_list_of_synchronous_standbys() => Assert.Equal("", PlaygroundFiles.SynchronousStandbys(State, "pg01"));
+    public void The_resource_agent_keeps_the_list_of_synchronous_standbys() =>
+        Assert.Equal("", PlaygroundFiles.SynchronousStandbys(State, "pg01"));
 
     [Theory]
     [InlineData("a:x:1:\nhaclient:x:107:\nb:x:2:c\n", "a:x:1:\nhaclient:x:107:postgres\nb:x:2:c\n")]
     [InlineData("haclient:x:107:one\n", "haclient:x:107:one,postgres\n")]
     [InlineData("haclient:x:107:one,postgres,two\n", "haclient:x:107:one,postgres,two\n")]
     [InlineData("haclients:x:1:\n", "haclients:x:1:\n")]
-    public void The_servers_user_may_ask_Pacemaker(string groups, string expected) => Assert.Equal(expected, PacemakerFiles.WithMember(groups, "haclient", "postgres"));
+    public void The_servers_user_may_ask_Pacemaker(string groups, string expected) =>
+        Assert.Equal(expected, PacemakerFiles.WithMember(groups, "haclient", "postgres"));
 
     [Fact]
     public void The_resource_agents_functions_are_repaired_where_they_have_the_defect()

@@ -22,7 +22,8 @@ public sealed class PlaygroundFilesTests
     };
 
     [Fact]
-    public void Its_etcd_forgets_old_revisions() => Assert.Contains("--auto-compaction-retention", EtcdArguments.Of(State.Etcd, State.Etcd[0], "data", "token"));
+    public void Its_etcd_forgets_old_revisions() =>
+        Assert.Contains("--auto-compaction-retention", EtcdArguments.Of(State.Etcd, State.Etcd[0], "data", "token"));
 
     [Fact]
     public void The_cluster_file_reads_back_with_everything_in_it()
@@ -31,7 +32,8 @@ public sealed class PlaygroundFilesTests
         try
         {
             var file = Path.Combine(directory.FullName, "cluster.toml");
-            File.WriteAllText(file, PlaygroundFiles.ClusterToml(State, Paths, new PlaygroundPrograms("/usr/lib/postgresql/15/bin", "", ""), new Dictionary<string, string>()));
+            File.WriteAllText(file, PlaygroundFiles.ClusterToml(
+                State, Paths, new PlaygroundPrograms("/usr/lib/postgresql/15/bin", "", ""), new Dictionary<string, string>()));
             var config = ConfigLoader.Load(file, new Dictionary<string, string>()).Config;
 
             Assert.Equal(("demo", ClusterManager.Native), (config.Name, config.Manager));

@@ -38,7 +38,8 @@ public sealed class PlaygroundOptionsTests
     [InlineData(3, 3, false, "Synchronous")]
     public void What_Pacemaker_cannot_be_given(int nodes, int etcd, bool synchronous, string option)
     {
-        var options = new PlaygroundOptions { Manager = ClusterManager.Pacemaker, Nodes = nodes, EtcdMembers = etcd, Synchronous = synchronous };
+        var options =
+            new PlaygroundOptions { Manager = ClusterManager.Pacemaker, Nodes = nodes, EtcdMembers = etcd, Synchronous = synchronous };
         Assert.Equal(option, Assert.Throws<PgClusterException>(options.Validate).Target);
         (options with { Nodes = 3, EtcdMembers = null, Synchronous = true }).Validate();
     }

@@ -67,9 +67,11 @@ internal sealed class FakeConsole : IPoolerConsole
         return Complaint;
     }
 
-    public Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => Task.FromResult(servers);
+    public Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) =>
+        Task.FromResult(servers);
 
-    public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<PoolerServer>>([]);
+    public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<PoolerServer>>([]);
 
     public Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken)
     {
@@ -83,7 +85,8 @@ internal sealed class FakeConsole : IPoolerConsole
         return Task.FromResult(Databases());
     }
 
-    public Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) => Task.FromResult(new PoolerSetup(Counts.Version, new Dictionary<string, string>()));
+    public Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(new PoolerSetup(Counts.Version, new Dictionary<string, string>()));
 
     public Func<PoolerSight, PoolerSight> Sight { get; set; } = sight => sight;
 

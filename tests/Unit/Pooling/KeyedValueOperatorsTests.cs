@@ -9,7 +9,8 @@ public sealed class KeyedValueOperatorsTests
     [Fact]
     public async Task Older_revision_of_a_key_is_dropped() => Assert.Equal(
         [new KeyedValue("/a", "x", 2), new KeyedValue("/a", "z", 3)],
-        await Stream(new("/a", "x", 2), new("/a", "y", 1), new("/a", "y", 2), new("/a", "z", 3)).WithRisingRevisions(Token).ToListAsync(Token));
+        await Stream(new("/a", "x", 2), new("/a", "y", 1), new("/a", "y", 2), new("/a", "z", 3)).WithRisingRevisions(Token)
+            .ToListAsync(Token));
 
     [Fact]
     public async Task Revisions_of_different_keys_are_not_compared() => Assert.Equal(

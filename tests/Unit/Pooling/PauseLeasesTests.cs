@@ -86,7 +86,9 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         {
             next.GoOnWith(kept);
             Assert.Equal((PoolerState.Paused, "a"), (next.Status.State, next.Status.Lease?.Id));
-            Assert.Equal(Reason.Cancelled, (await Assert.ThrowsAsync<PgClusterException>(() => next.PauseAsync("done", "me", Seconds(5), Seconds(30), Token))).Reason);
+            Assert.Equal(
+                Reason.Cancelled,
+                (await Assert.ThrowsAsync<PgClusterException>(() => next.PauseAsync("done", "me", Seconds(5), Seconds(30), Token))).Reason);
             Assert.Equal(Reason.LockHeld, (await Assert.ThrowsAsync<PgClusterException>(() => next.ResumeAsync("b", Token))).Reason);
 
             // A predecessor's pause is not one that was forgotten.
@@ -307,7 +309,15 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         var lease = await _keeper.PauseAsync("a", "failover to pg02 by me@here", Seconds(5), Seconds(25), Token);
 
         Assert.Equal(
-            new PauseLease { Id = "a", Pooler = "pool1", Holder = "failover to pg02 by me@here", CreatedAt = asked, ExpiresAt = asked + Seconds(25) }, lease);
+            new PauseLease
+            {
+                Id = "a",
+                Pooler = "pool1",
+                Holder = "failover to pg02 by me@here",
+                CreatedAt = asked,
+                ExpiresAt = asked + Seconds(25)
+            },
+            lease);
         Assert.Equal(lease, _keeper.Status.Lease);
     }
 
@@ -551,7 +561,8 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     [InlineData("a", 86401, 25)]
     public async Task Arguments_out_of_range_are_refused(string id, int timeout, int expiry)
     {
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => _keeper.PauseAsync(id, "me", Seconds(timeout), Seconds(expiry), Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => _keeper.PauseAsync(id, "me", Seconds(timeout), Seconds(expiry), Token));
 
         Assert.Equal(Reason.InvalidArgument, error.Reason);
         Assert.Empty(_console.RemainingCalls());
@@ -559,7 +570,9 @@ public sealed class PauseLeasesTests : IAsyncDisposable
 
     private static TimeSpan Seconds(double seconds) => TimeSpan.FromSeconds(seconds);
 
-    /// <summary>Keeps the callbacks of timers that somebody else than a token source or a delay arms, and lets the test fire them at will.</summary>
+    /// <summary>
+    /// Keeps the callbacks of timers that somebody else than a token source or a delay arms, and lets the test fire them at will.
+    /// </summary>
     private sealed class LateTimers(FakeTimeProvider inner) : TimeProvider
     {
         public List<Action> Expiries { get; } = [];

@@ -23,7 +23,8 @@ public sealed class PgBouncerArgumentsTests
     [InlineData("-", "-R -")]
     [InlineData("", "-R")]
     public void Successor_gets_the_same_arguments_and_takes_over(string arguments, string expected) =>
-        Assert.Equal(expected, string.Join(' ', PgBouncerArguments.ForSuccessor(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries))));
+        Assert.Equal(
+            expected, string.Join(' ', PgBouncerArguments.ForSuccessor(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries))));
 
     [Theory]
     [InlineData("-d a.ini", true)]
@@ -33,5 +34,6 @@ public sealed class PgBouncerArgumentsTests
     [InlineData("-ud a.ini", false)]
     [InlineData("-- -d", false)]
     [InlineData("d.ini", false)]
-    public void Daemon_is_told_by_its_arguments(string arguments, bool expected) => Assert.Equal(expected, PgBouncerArguments.AreOfDaemon(arguments.Split(' ')));
+    public void Daemon_is_told_by_its_arguments(string arguments, bool expected) =>
+        Assert.Equal(expected, PgBouncerArguments.AreOfDaemon(arguments.Split(' ')));
 }

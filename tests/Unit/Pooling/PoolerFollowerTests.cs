@@ -258,7 +258,8 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
         Assert.Equal(levels, _logger.Entries.Select(entry => entry.Level));
     }
 
-    private Task RunAsync(CancellationToken token) => Task.Run(() => _follower.RunAsync(_values.Reader.ReadAllAsync(CancellationToken.None), token), CancellationToken.None);
+    private Task RunAsync(CancellationToken token) =>
+        Task.Run(() => _follower.RunAsync(_values.Reader.ReadAllAsync(CancellationToken.None), token), CancellationToken.None);
 
     private async Task<PoolerFollowerState> Applied(long revision)
     {
@@ -297,6 +298,8 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
 
         public Task<string?> ObjectionAsync(Redirect redirect, CancellationToken cancellationToken) => Task.FromResult(Objection);
 
-        public Task<string?> MistakeAsync(IReadOnlyCollection<PrimaryAddress> primaries, PoolerSetup? running, CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+        public Task<string?> MistakeAsync(
+            IReadOnlyCollection<PrimaryAddress> primaries, PoolerSetup? running,
+            CancellationToken cancellationToken) => Task.FromResult<string?>(null);
     }
 }

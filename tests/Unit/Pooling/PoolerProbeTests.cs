@@ -35,7 +35,9 @@ public sealed class PoolerProbeTests : IAsyncDisposable
 
         var info = await _probe.ProbeAsync(Token);
 
-        Assert.Equal(("demo", "pool1", "127.0.0.1", 6432, "pg01", "127.0.0.1:8080"), (info.Cluster, info.Name, info.Host, info.Port, info.Node, info.Keeper));
+        Assert.Equal(
+            ("demo", "pool1", "127.0.0.1", 6432, "pg01", "127.0.0.1:8080"),
+            (info.Cluster, info.Name, info.Host, info.Port, info.Node, info.Keeper));
         Assert.Equal(PoolerState.Active, info.State);
         Assert.Equal("10.0.0.1:5432", info.PointsTo);
         Assert.Equal(["a", "b"], info.Databases);

@@ -8,7 +8,14 @@ public sealed class PoolerRestartRuleTests
     private static readonly PoolerSnapshot Sound = new()
     {
         Version = "1.18.0",
-        Settings = new Dictionary<string, string> { ["unix_socket_dir"] = "/run/pg", ["listen_port"] = "6432", ["logfile"] = "", ["syslog"] = "0", ["pool_mode"] = "session" },
+        Settings = new Dictionary<string, string>
+        {
+            ["unix_socket_dir"] = "/run/pg",
+            ["listen_port"] = "6432",
+            ["logfile"] = "",
+            ["syslog"] = "0",
+            ["pool_mode"] = "session"
+        },
         Databases = [Database("app"), Database(PoolerDatabase.ConsoleName)],
         Clients = ["127.0.0.1:1:", "127.0.0.1:2:"],
         Servers = [],
@@ -30,14 +37,21 @@ public sealed class PoolerRestartRuleTests
     [InlineData("", "unix_socket_dir")]
     [InlineData("@pg", "abstract")]
     public void Without_a_socket_in_the_file_system_it_may_not(string directory, string word) =>
-        AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound with { Settings = new Dictionary<string, string> { ["unix_socket_dir"] = directory } }, mayDrop: true), word);
+        AssertRefused(
+            PoolerRestartRule.ObjectionOf(
+                "app", Sound with { Settings = new Dictionary<string, string> { ["unix_socket_dir"] = directory } }, mayDrop: true),
+            word);
 
     [Fact]
     public void Paused_or_disabled_it_may_not()
     {
-        AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound with { Databases = [Database("one") with { Paused = true }] }, mayDrop: true), "Resume-PgPooler app");
+        AssertRefused(
+            PoolerRestartRule.ObjectionOf("app", Sound with { Databases = [Database("one") with { Paused = true }] }, mayDrop: true),
+            "Resume-PgPooler app");
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound with { IsPaused = true }, mayDrop: true), "Resume-PgPooler app");
-        AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound with { Databases = [Database("one") with { Disabled = true }] }, mayDrop: true), "enable");
+        AssertRefused(
+            PoolerRestartRule.ObjectionOf("app", Sound with { Databases = [Database("one") with { Disabled = true }] }, mayDrop: true),
+            "enable");
     }
 
     [Theory]
@@ -46,7 +60,8 @@ public sealed class PoolerRestartRuleTests
     [InlineData("1.26.0", "1.25.2", true)]
     [InlineData("", "2.0", true)]
     [InlineData("", "", false)]
-    public void Connections_are_handed_over_where_both_versions_can(string runs, string installed, bool rolls) => Assert.Equal(!rolls, PoolerRestartRule.HasTakeover(runs, installed));
+    public void Connections_are_handed_over_where_both_versions_can(string runs, string installed, bool rolls) =>
+        Assert.Equal(!rolls, PoolerRestartRule.HasTakeover(runs, installed));
 
     [Fact]
     public void Rolling_needs_a_version_that_waits_and_another_process_on_the_port()
@@ -63,7 +78,8 @@ public sealed class PoolerRestartRuleTests
     {
         var look = Sound with { Settings = new Dictionary<string, string>(Sound.Settings) { ["track_extra_parameters"] = tracked } };
 
-        Assert.Equal(refused, PoolerRestartRule.ObjectionOf("app", look, mayDrop: false)?.Message.Contains("set of search_path", StringComparison.Ordinal) == true);
+        Assert.Equal(refused, PoolerRestartRule.ObjectionOf("app", look, mayDrop: false)?.Message
+            .Contains("set of search_path", StringComparison.Ordinal) == true);
         Assert.Null(PoolerRestartRule.ObjectionOf("app", look, mayDrop: true));
     }
 
@@ -85,7 +101,9 @@ public sealed class PoolerRestartRuleTests
     [Fact]
     public void Service_of_systemd_is_left_to_it_unless_it_is_the_keepers_own()
     {
-        AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound, Process with { Unit = "pgbouncer.service" }, Keeper), "systemctl restart pgbouncer.service");
+        AssertRefused(
+            PoolerRestartRule.ObjectionOf("app", Sound, Process with { Unit = "pgbouncer.service" }, Keeper),
+            "systemctl restart pgbouncer.service");
         Assert.Null(PoolerRestartRule.ObjectionOf("app", Sound, Process with { Unit = Keeper.Unit }, Keeper));
     }
 
@@ -96,7 +114,8 @@ public sealed class PoolerRestartRuleTests
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound, Process with { OpenFiles = 5000 }, Keeper), "LimitNOFILE");
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound, Process with { ErrorFile = "" }, Keeper), "logfile");
         Assert.Null(PoolerRestartRule.ObjectionOf(
-            "app", Sound with { Settings = new Dictionary<string, string> { ["unix_socket_dir"] = "/run/pg", ["logfile"] = "/a" } }, Process with { ErrorFile = "" }, Keeper));
+            "app", Sound with { Settings = new Dictionary<string, string> { ["unix_socket_dir"] = "/run/pg", ["logfile"] = "/a" } },
+            Process with { ErrorFile = "" }, Keeper));
     }
 
     [Fact]
@@ -109,7 +128,10 @@ public sealed class PoolerRestartRuleTests
         };
 
         Assert.Equal(
-            ["database app: db:5432/app -> db:5433/app", "database new: none -> db:5432/new", "peer_id: none -> 0", "pool_mode: session -> transaction"],
+            [
+                "database app: db:5432/app -> db:5433/app", "database new: none -> db:5432/new", "peer_id: none -> 0",
+                "pool_mode: session -> transaction"
+            ],
             PoolerRestartRule.Changes(Sound, after));
         Assert.Empty(PoolerRestartRule.Changes(Sound, Sound));
     }

@@ -34,7 +34,8 @@ public sealed class PoolerTemplateTests : IDisposable
     {
         var included = Path.Combine(_directory.FullName, "included.ini");
         await File.WriteAllTextAsync(included, "", Token);
-        await File.WriteAllTextAsync(Template, "[databases]\napp = host={{.Host}} port={{.Port}}" + Tail + (isIncluded ? $"%include {included}\n" : ""), Token);
+        await File.WriteAllTextAsync(
+            Template, "[databases]\napp = host={{.Host}} port={{.Port}}" + Tail + (isIncluded ? $"%include {included}\n" : ""), Token);
         var template = new PoolerTemplate(Template, Config, "orders");
         PrimaryAddress[] primaries = [Primary];
         Assert.Null(await template.MistakeAsync(primaries, null, Token));
@@ -88,7 +89,8 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("")]
     public async Task Value_that_would_write_other_settings_is_refused(string host)
     {
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => RenderAsync("a = host={{.Host}}" + Tail, new PrimaryAddress(host, 5432)));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => RenderAsync("a = host={{.Host}}" + Tail, new PrimaryAddress(host, 5432)));
 
         Assert.Equal(Reason.InvalidConfiguration, error.Reason);
         Assert.False(File.Exists(Config));
@@ -99,7 +101,8 @@ public sealed class PoolerTemplateTests : IDisposable
     {
         await File.WriteAllTextAsync(Template, "a = dbname={{.Database}}" + Tail, Token);
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => new PoolerTemplate(Template, Config, null).RenderAsync(new PoolerTarget(Primary), Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => new PoolerTemplate(Template, Config, null).RenderAsync(new PoolerTarget(Primary), Token));
 
         Assert.Contains("line 1", error.Message, StringComparison.Ordinal);
     }
@@ -126,7 +129,8 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("host={{.Host}} dbname='{{.Database}}'", "orders", "a b", "character that means something")]
     [InlineData("host={{.Host}} dbname={{.Database}}_1", "orders", "a b", "character that means something")]
     [InlineData("host={{.Hots}}", "orders", "orders", "line 1")]
-    public async Task Redirect_that_the_template_cannot_follow_is_objected_to(string entry, string configured, string database, string? expected)
+    public async Task Redirect_that_the_template_cannot_follow_is_objected_to(
+        string entry, string configured, string database, string? expected)
     {
         await File.WriteAllTextAsync(Template, "a = " + entry + Tail, Token);
         var redirect = new Redirect(Guid.NewGuid(), RedirectState.Pending, "db.new", 5433, database, "orders");
@@ -150,7 +154,8 @@ public sealed class PoolerTemplateTests : IDisposable
     {
         await WriteAsync();
 
-        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead, File.GetUnixFileMode(Config));
+        Assert.Equal(
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead, File.GetUnixFileMode(Config));
         Assert.Equal("a = host=db.prod" + Tail, await File.ReadAllTextAsync(Config, Token));
         Assert.Equal(2, _directory.GetFiles().Length);
     }
@@ -203,10 +208,17 @@ public sealed class PoolerTemplateTests : IDisposable
     /// <summary>DIR stands for the directory of the template; included.ini in it has <paramref name="included"/>.</summary>
     [Theory]
     [InlineData("app = host={{.Host}} port={{.Port}} dbname=app pool_size=5", "", null)]
-    [InlineData("  app\t=   host={{.Host}} port={{.Port}} connect_query='SELECT ''a b'''\r\n;; note\n# note\n* = host={{.Host}} port={{.Port}}\n[users]\nann = pool_mode=session", "", null)]
+    [InlineData(
+        "  app\t=   host={{.Host}} port={{.Port}} connect_query='SELECT ''a b'''\r\n;; note\n# note\n* = host={{.Host}} port={{.Port}}\n"
+            + "[users]\nann = pool_mode=session",
+        "", null)]
     [InlineData("app = host={{.Host}} port=6000", "", null)]
-    [InlineData("%include DIR/included.ini\n[pgbouncer]\npool_mode = transaction", "app = host={{.Host}} port={{.Port}}", "included.ini, line 1: variables are filled in in the template alone")]
-    [InlineData("%include DIR/included.ini", "\nreports = host=db.reports port=6000", "included.ini, line 2: database reports would lead to db.reports, port 6000")]
+    [InlineData(
+        "%include DIR/included.ini\n[pgbouncer]\npool_mode = transaction", "app = host={{.Host}} port={{.Port}}",
+        "included.ini, line 1: variables are filled in in the template alone")]
+    [InlineData(
+        "%include DIR/included.ini", "\nreports = host=db.reports port=6000",
+        "included.ini, line 2: database reports would lead to db.reports, port 6000")]
     [InlineData("%include DIR/none.ini", "", "line 2: DIR/none.ini, which it includes, is not there")]
     [InlineData("%include DIR/included.ini", "%include DIR/included.ini", "include each other")]
     [InlineData("%include elsewhere.ini\napp = host={{.Host}} port={{.Port}}", "", null)]
@@ -219,13 +231,19 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("app host={{.Host}} port={{.Port}}", "", "line 2: neither a setting nor")]
     [InlineData("[pgbouncer]\npol_mode = session", "", "line 3: PgBouncer 1.18.0 does not know pol_mode")]
     [InlineData("[database]\napp = host={{.Host}} port={{.Port}}", "", "line 3: PgBouncer has no section [database]")]
-    public async Task What_keeps_a_pooler_from_the_next_primary_is_found_before_there_is_one(string databases, string included, string? expected)
+    public async Task What_keeps_a_pooler_from_the_next_primary_is_found_before_there_is_one(
+        string databases, string included, string? expected)
     {
-        await File.WriteAllTextAsync(Template, ("[databases]\n" + databases + Tail).Replace("DIR", _directory.FullName, StringComparison.Ordinal), Token);
-        await File.WriteAllTextAsync(Path.Combine(_directory.FullName, "included.ini"), included.Replace("DIR", _directory.FullName, StringComparison.Ordinal), Token);
-        var running = new PoolerSetup("1.18.0", new Dictionary<string, string> { ["pool_mode"] = "session", ["ignore_startup_parameters"] = "" });
+        await File.WriteAllTextAsync(
+            Template, ("[databases]\n" + databases + Tail).Replace("DIR", _directory.FullName, StringComparison.Ordinal), Token);
+        await File.WriteAllTextAsync(
+            Path.Combine(_directory.FullName, "included.ini"), included.Replace("DIR", _directory.FullName, StringComparison.Ordinal),
+            Token);
+        var running = new PoolerSetup(
+            "1.18.0", new Dictionary<string, string> { ["pool_mode"] = "session", ["ignore_startup_parameters"] = "" });
 
-        var mistake = await new PoolerTemplate(Template, Config, "orders").MistakeAsync([Primary, new PrimaryAddress("db.other", 6000)], running, Token);
+        var mistake = await new PoolerTemplate(Template, Config, "orders")
+            .MistakeAsync([Primary, new PrimaryAddress("db.other", 6000)], running, Token);
 
         if (expected is null)
         {
@@ -247,7 +265,9 @@ public sealed class PoolerTemplateTests : IDisposable
         var included = Path.Combine(_directory.FullName, "more.ini");
         await File.WriteAllTextAsync(included, "ignore_startup_parameters = " + value, Token);
 
-        Assert.Contains("host=db.prod", await RenderAsync($"[databases]\na = host={{{{.Host}}}}\n[pgbouncer]\n%include {included}\n"), StringComparison.Ordinal);
+        Assert.Contains(
+            "host=db.prod", await RenderAsync($"[databases]\na = host={{{{.Host}}}}\n[pgbouncer]\n%include {included}\n"),
+            StringComparison.Ordinal);
     }
 
     private async Task<string> RenderAsync(string template, PrimaryAddress? primary = null)

@@ -54,7 +54,8 @@ public sealed class ProductionTemplateTests
     [InlineData("my shop")]
     [InlineData("a\n[pgbouncer]")]
     public void A_database_that_PgBouncer_cannot_name_is_refused(string name) => Assert.Equal(
-        Reason.InvalidConfiguration, Assert.Throws<PgClusterException>(() => Settings(Config with { Postgres = new() { Database = name } })).Reason);
+        Reason.InvalidConfiguration,
+        Assert.Throws<PgClusterException>(() => Settings(Config with { Postgres = new() { Database = name } })).Reason);
 
     private static Dictionary<string, string> Settings(ClusterConfig config, string version = "1.18.0")
     {

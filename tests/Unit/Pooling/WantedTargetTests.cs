@@ -33,7 +33,8 @@ public sealed class WantedTargetTests
         Assert.Equal(expected, WantedTarget.Decide(new KeyedValue(Key, primary, 5), new KeyedValue(StoreKeys.Redirect, redirect, 9)));
 
     [Fact]
-    public void A_database_that_keeps_its_name_is_looked_for_nowhere_else() => Assert.Null((Active with { Database = "orders" }).Target.InsteadOf);
+    public void A_database_that_keeps_its_name_is_looked_for_nowhere_else() =>
+        Assert.Null((Active with { Database = "orders" }).Target.InsteadOf);
 
     [Fact]
     public async Task Nothing_is_wanted_before_both_keys_are_known() => Assert.Equal(
@@ -44,7 +45,8 @@ public sealed class WantedTargetTests
     public async Task A_new_primary_changes_nothing_under_a_redirect_and_counts_when_it_is_gone() => Assert.Equal(
         [new WantedTarget(9, Other), new WantedTarget(12, new PoolerTarget(new PrimaryAddress("10.0.0.2", 5432)))],
         await Stream(
-            new(StoreKeys.Redirect, Active.ToJson(), 9), new(Key, "10.0.0.1", 5), new(Key, "10.0.0.2", 10), new(StoreKeys.Redirect, null, 12))
+            new(StoreKeys.Redirect, Active.ToJson(), 9), new(Key, "10.0.0.1", 5), new(Key, "10.0.0.2", 10),
+            new(StoreKeys.Redirect, null, 12))
             .AsWantedTargets(Key, Token).ToListAsync(Token));
 
     [Fact]

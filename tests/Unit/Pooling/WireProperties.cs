@@ -16,11 +16,17 @@ public sealed class WireProperties : ParserProperties, IDisposable
         var (column, value) = (Word(random), Word(random));
         byte[] answers =
         [
-            .. Message('R', "\0\0\0\u0005salt"), .. Message('R', "\0\0\0\0"), .. Message('S', "server_version\01.18.0\0"), .. Message('Z', "I"),
-            .. Message('T', $"\0\u0001{column}{new string('\0', 19)}"), .. Message('D', $"\0\u0001\0\0\0{(char)Encoding.UTF8.GetByteCount(value)}{value}"),
+            .. Message('R', "\0\0\0\u0005salt"), .. Message('R', "\0\0\0\0"), .. Message('S', "server_version\01.18.0\0"),
+            .. Message('Z', "I"),
+            .. Message('T', $"\0\u0001{column}{new string('\0', 19)}"),
+            .. Message('D', $"\0\u0001\0\0\0{(char)Encoding.UTF8.GetByteCount(value)}{value}"),
             .. Message('C', "SHOW\0"), .. Message('E', "SERROR\0C08P01\0Mno\0\0"), .. Message('Z', "I"),
         ];
-        byte[] scram = [.. Message('R', "\0\0\0\nSCRAM-SHA-256\0\0"), .. random.Next(2) == 0 ? Message('R', "\0\0\0\vr=x,s=AAAA,i=1") : Message('Z', "I"), .. Message('Z', "I")];
+        byte[] scram =
+        [
+            .. Message('R', "\0\0\0\nSCRAM-SHA-256\0\0"),
+            .. random.Next(2) == 0 ? Message('R', "\0\0\0\vr=x,s=AAAA,i=1") : Message('Z', "I"), .. Message('Z', "I")
+        ];
 
         Assert.Equal(value, await AskAsync(answers, column));
         await Assert.ThrowsAnyAsync<IOException>(() => AskAsync(scram, column));
@@ -28,7 +34,8 @@ public sealed class WireProperties : ParserProperties, IDisposable
         AssertNoneOr<IOException>(error is ServerErrorException ? null : error);
     }
 
-    private static byte[] Message(char type, string body) => [(byte)type, 0, 0, 0, (byte)(4 + Encoding.UTF8.GetByteCount(body)), .. Encoding.UTF8.GetBytes(body)];
+    private static byte[] Message(char type, string body) =>
+        [(byte)type, 0, 0, 0, (byte)(4 + Encoding.UTF8.GetByteCount(body)), .. Encoding.UTF8.GetBytes(body)];
 
     /// <summary>A login and a query at a console that says this and no more.</summary>
     private async Task<string?> AskAsync(byte[] answers, string column)

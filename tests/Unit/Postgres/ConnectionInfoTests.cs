@@ -12,9 +12,12 @@ public sealed class ConnectionInfoTests
     [InlineData("user=a\\ b", "user='a b'")]
     [InlineData("options=''", "options=''")]
     [InlineData("postgresql://a:1,b/c", "dbname=c")]
-    [InlineData("postgres://repl:s%40cret@[::1]:5433/?sslmode=verify-full&application_name=pg02", "user=repl password='s@cret' sslmode=verify-full application_name=pg02")]
+    [InlineData(
+        "postgres://repl:s%40cret@[::1]:5433/?sslmode=verify-full&application_name=pg02",
+        "user=repl password='s@cret' sslmode=verify-full application_name=pg02")]
     [InlineData("postgresql:///?ssl=true", "sslmode=require")]
-    public void Reads_and_writes_libpqs_form(string text, string written) => Assert.Equal(written, ConnectionInfo.TryParse(text)!.ToString());
+    public void Reads_and_writes_libpqs_form(string text, string written) =>
+        Assert.Equal(written, ConnectionInfo.TryParse(text)!.ToString());
 
     [Theory]
     [InlineData("host")]

@@ -8,7 +8,9 @@ public sealed class ConnectionTextProperties : ParserProperties
     protected override Task TryAsync(Random random)
     {
         var (database, user, password) = (Word(random), Word(random), Word(random));
-        var text = $"postgresql://{Uri.EscapeDataString(user)}:{Uri.EscapeDataString(password)}@[::1]:5433/{Uri.EscapeDataString(database)}?sslmode=require&connect_timeout=3";
+        var text =
+            $"postgresql://{Uri.EscapeDataString(user)}:{Uri.EscapeDataString(password)}@[::1]:5433/{Uri.EscapeDataString(database)}"
+                + $"?sslmode=require&connect_timeout=3";
 
         // The way of a value from a URI into a server's configuration and back.
         var conf = PostgresAutoConf.Parse("");

@@ -64,7 +64,8 @@ public sealed class ControlFileTests : ParserProperties
     {
         var bytes = Make(1300, random.Next(7), 288)[..600];
 
-        Assert.Contains(ControlFile.TryParse(Damage(random, bytes)), new[] { null, Assert.IsType<ControlFile>(ControlFile.TryParse(bytes)) });
+        Assert.Contains(
+            ControlFile.TryParse(Damage(random, bytes)), new[] { null, Assert.IsType<ControlFile>(ControlFile.TryParse(bytes)) });
         AssertNoneOr<PgClusterException>(Record.Exception(() => ControlFile.ParseText(Damage(random, Printed))));
         return Task.CompletedTask;
     }

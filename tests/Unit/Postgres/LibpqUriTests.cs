@@ -19,7 +19,9 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://[fe80::1%2525]:1/shop", "fe80::1%25", 1, null, "shop")]
     [InlineData("host=db port=1 dbname='Shop v2' user=app", "db", 1, "app", "Shop v2")]
     [InlineData("postgresql://db/shop?hostaddr=127.0.0.2", "127.0.0.2", 5432, null, "shop")]
-    [InlineData("postgresql://db/shop?connect_timeout=0&gssencmode=disable&keepalives=1&target_session_attrs=read-write&client_encoding=UTF8", "db", 5432, null, "shop")]
+    [InlineData(
+        "postgresql://db/shop?connect_timeout=0&gssencmode=disable&keepalives=1&target_session_attrs=read-write&client_encoding=UTF8", "db",
+        5432, null, "shop")]
     public void Parts_are_read(string text, string host, int port, string? user, string? database)
     {
         var uri = LibpqUri.Parse(text);
@@ -31,7 +33,9 @@ public sealed class LibpqUriTests
     [Fact]
     public void Parameters_are_read()
     {
-        var uri = LibpqUri.Parse("postgresql://app@db/shop?sslmode=verify-full&sslrootcert=%2Fca.pem&sslcert=c.pem&sslkey=k.pem&application_name=till%201&connect_timeout=7&password=p%26q");
+        var uri = LibpqUri.Parse(
+            "postgresql://app@db/shop?sslmode=verify-full&sslrootcert=%2Fca.pem&sslcert=c.pem&sslkey=k.pem&application_name=till%201&"
+                + "connect_timeout=7&password=p%26q");
 
         var variables = uri.ToVariables();
         Assert.Equal(
@@ -87,12 +91,15 @@ public sealed class LibpqUriTests
     [InlineData("host=a,b port=7", "host='a,b' port='7,7'")]
     [InlineData("host=a,b hostaddr=,127.0.0.2", "host='a,127.0.0.2' port='5432,5432'")]
     public void Several_hosts_are_written_down_and_mean_their_primary(string text, string expected) => Assert.StartsWith(
-        $"{expected} target_session_attrs='read-write'", LibpqUri.Parse(LibpqUri.Parse(text).ToUri()).ToConnectionInfo("x"), StringComparison.Ordinal);
+        $"{expected} target_session_attrs='read-write'", LibpqUri.Parse(LibpqUri.Parse(text).ToUri()).ToConnectionInfo("x"),
+        StringComparison.Ordinal);
 
     [Fact]
     public void What_protects_a_connection_reaches_the_driver_and_is_written_down()
     {
-        var written = LibpqUri.Parse("postgresql://db/shop?sslrootcert=system&channel_binding=require&sslnegotiation=direct&options=-c%20a.b%3D1").ToUri();
+        var written =
+            LibpqUri.Parse("postgresql://db/shop?sslrootcert=system&channel_binding=require&sslnegotiation=direct&options=-c%20a.b%3D1")
+                .ToUri();
 
         var settings = LibpqUri.Parse(written).ToConnectionString();
 

@@ -47,7 +47,8 @@ public sealed class ListenerHoldTests : IDisposable
         using var refused = new TcpClient();
         Assert.Equal(
             SocketError.ConnectionRefused,
-            (await Assert.ThrowsAsync<SocketException>(() => refused.ConnectAsync(address, TestContext.Current.CancellationToken).AsTask())).SocketErrorCode);
+            (await Assert.ThrowsAsync<SocketException>(
+                () => refused.ConnectAsync(address, TestContext.Current.CancellationToken).AsTask())).SocketErrorCode);
     }
 
     [Fact]
@@ -161,7 +162,9 @@ public sealed class ListenerHoldTests : IDisposable
         else
         {
             using var stream = new FileStream(file, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
-            stream.Write(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{pid ?? Environment.ProcessId}\n{_directory}\n1700000000\n5432\n\n127.0.0.1\n  1 2\n{status,-8}\n")));
+            stream.Write(Encoding.ASCII.GetBytes(string.Create(
+                CultureInfo.InvariantCulture,
+                $"{pid ?? Environment.ProcessId}\n{_directory}\n1700000000\n5432\n\n127.0.0.1\n  1 2\n{status,-8}\n")));
         }
     }
 }

@@ -17,7 +17,10 @@ public sealed class NodeFilesTests : IDisposable
         Write("data/base/1/112", "");
         Write("data/server.crt", "");
         Write("data/postgresql.auto.conf", "");
-        Write("data/postgresql.conf", "include_dir = 'conf.d'\ninclude_if_exists 'missing.conf'\n# include 'off.conf'\n  Include 'deep/one.conf' # x\ninclude '../outside.conf'\ninclude_size = 3\n");
+        Write(
+            "data/postgresql.conf",
+            "include_dir = 'conf.d'\ninclude_if_exists 'missing.conf'\n# include 'off.conf'\n  Include 'deep/one.conf' # x\n"
+                + "include '../outside.conf'\ninclude_size = 3\n");
         Write("data/conf.d/a.conf", "");
         Write("data/conf.d/a.txt", "");
         Write("data/deep/one.conf", "include two.conf\n");
@@ -26,7 +29,8 @@ public sealed class NodeFilesTests : IDisposable
         Write("outside.conf", "");
 
         Assert.Equal(
-            ["conf.d/a.conf", "deep/one.conf", "deep/two.conf", "postgresql.auto.conf", "postgresql.conf", "server.crt"], NodeFiles.Find(data));
+            ["conf.d/a.conf", "deep/one.conf", "deep/two.conf", "postgresql.auto.conf", "postgresql.conf", "server.crt"],
+            NodeFiles.Find(data));
     }
 
     [Fact]

@@ -9,7 +9,9 @@ public sealed class PackagedServerTests : IDisposable
 
     [Theory]
     [InlineData(13, "", "-c stats_temp_directory=pg_stat_tmp")]
-    [InlineData(14, "/etc/postgresql/14/main/postgresql.conf", "-c config_file=/etc/postgresql/14/main/postgresql.conf -c stats_temp_directory=pg_stat_tmp")]
+    [InlineData(
+        14, "/etc/postgresql/14/main/postgresql.conf",
+        "-c config_file=/etc/postgresql/14/main/postgresql.conf -c stats_temp_directory=pg_stat_tmp")]
     [InlineData(15, "", "")]
     [InlineData(18, "/c", "-c config_file=/c")]
     [InlineData(null, "", "")]
@@ -62,7 +64,8 @@ public sealed class PackagedServerTests : IDisposable
         var data = Make("data");
         var elsewhere = Write("opt/postgresql.conf", "");
         var expected = isUsed ? elsewhere : "";
-        Array.ForEach(["data/postgresql.conf", "data/PG_VERSION", "data/pgcluster.fallback.conf", "original/PG_VERSION"], f => Write(f, "15"));
+        Array.ForEach(
+            ["data/postgresql.conf", "data/PG_VERSION", "data/pgcluster.fallback.conf", "original/PG_VERSION"], f => Write(f, "15"));
         var words = arguments.Replace("DATA", data, StringComparison.Ordinal).Replace("ROOT", _root, StringComparison.Ordinal).Split('|');
         var options = Write("data/postmaster.opts", $"/usr/bin/postgres {string.Join(' ', words.Select(word => $"\"{word}\""))}\n");
         Assert.Equal(expected, ConfigOf(data));

@@ -17,7 +17,9 @@ public sealed class PostgresAutoConfTests
     {
         var conf = PostgresAutoConf.Parse(Real);
         Assert.True(conf.Set("primary_conninfo", "host=10.0.0.2"));
-        Assert.Equal(Real.Replace("'user=postgres passfile=''/var/lib/x/.pgpass'' host=127.0.0.1'", "'host=10.0.0.2'", StringComparison.Ordinal), conf.ToString());
+        Assert.Equal(
+            Real.Replace("'user=postgres passfile=''/var/lib/x/.pgpass'' host=127.0.0.1'", "'host=10.0.0.2'", StringComparison.Ordinal),
+            conf.ToString());
     }
 
     [Fact]
@@ -60,7 +62,8 @@ public sealed class PostgresAutoConfTests
     [InlineData("names = 'other'", null)]
     [InlineData("#name = 'x'", null)]
     [InlineData("nam = 'x'", null)]
-    public void Reads_what_PostgreSQL_would_read(string line, string? value) => Assert.Equal(value, PostgresAutoConf.Parse(line).Get("name"));
+    public void Reads_what_PostgreSQL_would_read(string line, string? value) =>
+        Assert.Equal(value, PostgresAutoConf.Parse(line).Get("name"));
 
     [Fact]
     public void The_last_of_several_counts_and_is_the_only_one_left()

@@ -6,13 +6,18 @@ namespace PgCluster.Tests.Unit.Postgres;
 
 public sealed class PrimaryConnectionInfoTests
 {
-    private static readonly LocalPostgresOptions Options = new() { NodeName = "pg-02", DataDirectory = "/nowhere", ReplicationUser = "replicator" };
+    private static readonly LocalPostgresOptions Options =
+        new() { NodeName = "pg-02", DataDirectory = "/nowhere", ReplicationUser = "replicator" };
 
     [Theory]
     [InlineData(null, "application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
     [InlineData("", "application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
-    [InlineData("user=x hostaddr=1.2.3.4 sslmode=verify-full", "user=replicator sslmode=verify-full application_name=pg-02 host=10.0.0.1 port=5433")]
-    [InlineData("port='5433' host='10.0.0.1' user=replicator application_name='pg-02'", "port='5433' host='10.0.0.1' user=replicator application_name='pg-02'")]
+    [InlineData(
+        "user=x hostaddr=1.2.3.4 sslmode=verify-full",
+        "user=replicator sslmode=verify-full application_name=pg-02 host=10.0.0.1 port=5433")]
+    [InlineData(
+        "port='5433' host='10.0.0.1' user=replicator application_name='pg-02'",
+        "port='5433' host='10.0.0.1' user=replicator application_name='pg-02'")]
     [InlineData("user=old password=old", "user=replicator application_name=pg-02 host=10.0.0.1 port=5433")]
     [InlineData("user=replicator password=own", "user=replicator password=own application_name=pg-02 host=10.0.0.1 port=5433")]
     [InlineData("password=own", "password=own application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
@@ -35,7 +40,8 @@ public sealed class PrimaryConnectionInfoTests
     [InlineData(15, null)]
     [InlineData(16, "scram-sha-256")]
     public void Asks_for_SCRAM_where_libpq_has_the_keyword(int major, string? expected) =>
-        Assert.Equal(expected, new ServerProof(Authentication: ServerAuthentication.Scram).AddTo(ConnectionInfo.Empty, major)["require_auth"]);
+        Assert.Equal(
+            expected, new ServerProof(Authentication: ServerAuthentication.Scram).AddTo(ConnectionInfo.Empty, major)["require_auth"]);
 
     private static string Build(LocalPostgresOptions options, string? existing) =>
         UpstreamConfig.BuildConnectionInfo(options, existing, new UpstreamAddress("pg01", "10.0.0.1", 5433));

@@ -29,18 +29,23 @@ public sealed class ProbeQueryTests
     {
         var status = ProbeQuery.Parse(Primary, 77);
         Assert.Equal((NodeState.Running, NodeRole.Primary, 77, 12), (status.State, status.Role, status.PostmasterPid, status.Timeline));
-        Assert.Equal(("15.18", "7301234567890123456", "FIRST 1 (pg02)"), (status.ServerVersion, status.SystemIdentifier, status.SynchronousStandbyNames));
+        Assert.Equal(
+            ("15.18", "7301234567890123456", "FIRST 1 (pg02)"),
+            (status.ServerVersion, status.SystemIdentifier, status.SynchronousStandbyNames));
         Assert.Equal((Lsn.Parse("1/2000028"), Lsn.Parse("1/2000000")), (status.Lsn, status.FlushLsn));
         Assert.Equal(
             [
-                new ReplicationPeer("pg02", "streaming", SyncState.Sync, Lsn.Parse("1/2000028"), Lsn.Parse("1/2000028"), Lsn.Parse("1/2000000")),
+                new ReplicationPeer(
+                    "pg02", "streaming", SyncState.Sync, Lsn.Parse("1/2000028"), Lsn.Parse("1/2000028"), Lsn.Parse("1/2000000")),
                 new ReplicationPeer("pg03", "backup", SyncState.Async, null, null, null),
             ],
             status.Standbys);
         Assert.Equal([new ReplicationSlot("feed", true, false, true) { RestartLsn = Lsn.Parse("1/1000028") }], status.Slots);
         Assert.Equal(-1, status.SlotWalKeepMegabytes);
         Assert.Equal([("max_connections", 100L), ("max_wal_senders", 10L)], status.HotStandbyLimits.Select(l => (l.Key, l.Value)));
-        Assert.Equal([new PendingSetting("max_connections", "100", null), new PendingSetting("shared_buffers", "16384", null)], status.PendingSettings);
+        Assert.Equal(
+            [new PendingSetting("max_connections", "100", null), new PendingSetting("shared_buffers", "16384", null)],
+            status.PendingSettings);
         Assert.Equal((3, true), (status.ArchiveBacklog, status.ArchiverFailing));
         Assert.Null(status.ReplayLagSeconds);
         Assert.Null(status.ReplayLsn);
@@ -51,8 +56,11 @@ public sealed class ProbeQueryTests
     {
         var status = ProbeQuery.WithPending(ProbeQuery.Parse(Primary, 77), """{"max_connections": "200"}""");
 
-        Assert.Equal([new PendingSetting("max_connections", "100", "200"), new PendingSetting("shared_buffers", "16384", null)], status.PendingSettings);
-        Assert.Null(Assert.Single(ProbeQuery.WithPending(status with { PendingSettings = [new("port", "5432", null)] }, null).PendingSettings).NewValue);
+        Assert.Equal(
+            [new PendingSetting("max_connections", "100", "200"), new PendingSetting("shared_buffers", "16384", null)],
+            status.PendingSettings);
+        Assert.Null(Assert.Single(
+            ProbeQuery.WithPending(status with { PendingSettings = [new("port", "5432", null)] }, null).PendingSettings).NewValue);
     }
 
     [Fact]
@@ -90,10 +98,14 @@ public sealed class ProbeQueryTests
     public void A_standby_that_does_not_stream(string? receiver)
     {
         var node = JsonNode.Parse(Standby)!.AsObject();
-        node["receiver"] = receiver is null ? null : new JsonObject { ["status"] = receiver, ["timeline"] = 3, ["host"] = "h", ["port"] = 1 };
+        node["receiver"] = receiver is null
+            ? null
+            : new JsonObject { ["status"] = receiver, ["timeline"] = 3, ["host"] = "h", ["port"] = 1 };
         node["received"] = node["replayed"]!.DeepClone();
         var status = ProbeQuery.Parse(node.ToJsonString(), 1);
-        Assert.Equal((NodeState.NotStreaming, NodeRole.Standby, 2, null, null), (status.State, status.Role, status.Timeline, status.UpstreamAddress, status.ReplayLagSeconds));
+        Assert.Equal(
+            (NodeState.NotStreaming, NodeRole.Standby, 2, null, null),
+            (status.State, status.Role, status.Timeline, status.UpstreamAddress, status.ReplayLagSeconds));
         Assert.Contains("does not stream", status.Evidence, StringComparison.Ordinal);
     }
 

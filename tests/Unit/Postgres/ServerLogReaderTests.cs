@@ -20,7 +20,8 @@ public sealed class ServerLogReaderTests
     [InlineData("LOG:  parameter \"archive_command\" changed to \"KEY=x push\"", "parameter \"archive_command\" changed to [...]")]
     [InlineData("FATAL:  no way to host=a PASSWORD = x", "no way to host=a PASSWORD [...]")]
     [InlineData("FATAL:  no way to postgresql://a:x@b", "no way to postgresql:// [...]")]
-    public void Statements_and_values_are_left_out(string line, string? shown) => Assert.Equal(shown, _reader.Parse("2026-01-02 12:00:00.123 UTC [7] " + line)?.Message);
+    public void Statements_and_values_are_left_out(string line, string? shown) =>
+        Assert.Equal(shown, _reader.Parse("2026-01-02 12:00:00.123 UTC [7] " + line)?.Message);
 
     [Theory]
     [InlineData("12:00:00 UTC", 0)]
@@ -28,14 +29,17 @@ public sealed class ServerLogReaderTests
     [InlineData("17:45:00 +0545", 0)]
     [InlineData("13:00:00 CET", 0)]
     [InlineData("13:00:00 WAT", 1)]
-    public void Zones_are_read_and_a_doubt_is_said(string time, int notes) => Assert.Equal((Noon, notes), (_reader.Parse($"2026-01-02 {time} [7] LOG:  x")!.Time, _reader.Notes.Count));
+    public void Zones_are_read_and_a_doubt_is_said(string time, int notes) =>
+        Assert.Equal((Noon, notes), (_reader.Parse($"2026-01-02 {time} [7] LOG:  x")!.Time, _reader.Notes.Count));
 
     [Fact]
     public void What_an_agent_quotes_of_the_servers_log_is_left_out()
     {
         PostgresLog.DiedStarting(RecentLog.OfProcess, "quoted", "STATEMENT:  select 4711");
 
-        Assert.DoesNotContain("4711", RecentLog.OfProcess.Read().Single(line => line.Message.Contains("of quoted", StringComparison.Ordinal)).Message, StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "4711", RecentLog.OfProcess.Read().Single(line => line.Message.Contains("of quoted", StringComparison.Ordinal)).Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]
@@ -45,7 +49,9 @@ public sealed class ServerLogReaderTests
         try
         {
             File.WriteAllText(Path.Combine(folder, "current_logfiles"), "stderr now.log\n");
-            File.WriteAllLines(Path.Combine(folder, "now.log"), Enumerable.Range(0, 3000).Select(i => $"{Noon.AddSeconds(i):yyyy-MM-dd HH:mm:ss} UTC LOG:  {i}\n\tmore"));
+            File.WriteAllLines(
+                Path.Combine(folder, "now.log"),
+                Enumerable.Range(0, 3000).Select(i => $"{Noon.AddSeconds(i):yyyy-MM-dd HH:mm:ss} UTC LOG:  {i}\n\tmore"));
 
             var lines = _reader.Read(Path.Combine(folder, "missing.log"), folder, Noon, Noon.AddSeconds(2500)).ToList();
 

@@ -6,7 +6,9 @@ public sealed class ServiceFileTests : IDisposable
 
     public ServiceFileTests()
     {
-        File.WriteAllLines(_file, ["[shop]", "# the till", " host=a,b ", "port=6", "port=7", "dbname=shop", "user=ann", "password=hid=den", "[bad]", "hidden"]);
+        File.WriteAllLines(
+            _file,
+            ["[shop]", "# the till", " host=a,b ", "port=6", "port=7", "dbname=shop", "user=ann", "password=hid=den", "[bad]", "hidden"]);
         Environment.SetEnvironmentVariable("PGSERVICEFILE", _file);
     }
 

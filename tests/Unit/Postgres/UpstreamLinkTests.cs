@@ -14,14 +14,17 @@ public sealed class UpstreamLinkTests
 
         foreach (var (info, _) in new[] { link.ReplicationArguments("copy"), link.SuperuserArguments("rewind") })
         {
-            Assert.EndsWith("connect_timeout=10 keepalives_idle=10 keepalives_interval=2 keepalives_count=9 tcp_user_timeout=30000", info, StringComparison.Ordinal);
+            Assert.EndsWith(
+                "connect_timeout=10 keepalives_idle=10 keepalives_interval=2 keepalives_count=9 tcp_user_timeout=30000", info,
+                StringComparison.Ordinal);
         }
     }
 
     [Fact]
     public void What_an_operator_has_set_for_it_stays()
     {
-        var link = new UpstreamLink(Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), "host=10.0.0.1 keepalives_idle=3 tcp_user_timeout=9000");
+        var link = new UpstreamLink(
+            Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), "host=10.0.0.1 keepalives_idle=3 tcp_user_timeout=9000");
 
         var info = ConnectionInfo.TryParse(link.ReplicationArguments("copy").ConnectionInfo)!;
         Assert.Equal(("3", "2", "9000"), (info["keepalives_idle"], info["keepalives_interval"], info["tcp_user_timeout"]));
@@ -35,7 +38,8 @@ public sealed class UpstreamLinkTests
         var (info, environment) = Link("host=10.0.0.1").ReplicationArguments("copy");
         Assert.Null(ConnectionInfo.TryParse(info)!["options"]);
         Assert.Equal(OwnSession.Options, environment["PGOPTIONS"]);
-        Assert.Equal($"-c wal_sender_timeout=5s {OwnSession.Options}", ConnectionInfo.TryParse(Link("host=10.0.0.1 options='-c wal_sender_timeout=5s'").ReplicationArguments("copy").ConnectionInfo)!["options"]);
+        Assert.Equal($"-c wal_sender_timeout=5s {OwnSession.Options}", ConnectionInfo.TryParse(
+            Link("host=10.0.0.1 options='-c wal_sender_timeout=5s'").ReplicationArguments("copy").ConnectionInfo)!["options"]);
     }
 
     [Theory]
@@ -44,7 +48,8 @@ public sealed class UpstreamLinkTests
     [InlineData("host=10.0.0.1 sslrootcert=/ca.pem", "Root Certificate=/ca.pem", true)]
     public void The_machine_s_own_certificates_are_no_file(string info, string expected, bool hasFile)
     {
-        var text = new UpstreamLink(Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), "host=10.0.0.1").Build(ConnectionInfo.TryParse(info)!, "postgres");
+        var text = new UpstreamLink(Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), "host=10.0.0.1")
+            .Build(ConnectionInfo.TryParse(info)!, "postgres");
 
         Assert.Contains(expected, text, StringComparison.Ordinal);
         Assert.Equal(hasFile, text.Contains("Root Certificate=", StringComparison.Ordinal));
@@ -59,6 +64,7 @@ public sealed class UpstreamLinkTests
     public void A_session_sets_no_more_than_its_server_knows(int major, bool idle, bool transaction)
     {
         var sql = OwnSession.StatementFor(major) ?? "";
-        Assert.Equal((idle, transaction), (sql.Contains("idle_session_timeout", StringComparison.Ordinal), sql.Contains("transaction_timeout", StringComparison.Ordinal)));
+        Assert.Equal((idle, transaction), (sql.Contains("idle_session_timeout", StringComparison.Ordinal),
+            sql.Contains("transaction_timeout", StringComparison.Ordinal)));
     }
 }

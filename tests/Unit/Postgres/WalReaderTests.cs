@@ -197,7 +197,8 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
         for (var number = 1UL; number <= 2; number++)
         {
             File.WriteAllBytes(
-                Path.Combine(_directory, WalSegment.Name(timeline, number, Segment)), _wal.AsSpan((int)(number - 1) * Segment, Segment).ToArray());
+                Path.Combine(_directory, WalSegment.Name(timeline, number, Segment)),
+                _wal.AsSpan((int)(number - 1) * Segment, Segment).ToArray());
         }
     }
 }

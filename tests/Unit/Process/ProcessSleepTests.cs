@@ -13,7 +13,8 @@ public sealed class ProcessSleepTests
     public void State_and_signals(string state, string own, string shared, bool isAsleep, bool isPending)
     {
         var sleep = ProcessSleep.Parse(
-            $"Name:\tpostgres\nState:\t{state}\nSigPnd:\t{own}\nShdPnd:\t{shared}\nvoluntary_ctxt_switches:\t41\nnonvoluntary_ctxt_switches:\t1\n");
+            $"Name:\tpostgres\nState:\t{state}\nSigPnd:\t{own}\nShdPnd:\t{shared}\nvoluntary_ctxt_switches:\t41\n"
+                + $"nonvoluntary_ctxt_switches:\t1\n");
         Assert.Equal((isAsleep, isPending, 42L), (sleep.IsAsleep, sleep.IsPending(UnixSignal.Hangup), sleep.Switches));
     }
 

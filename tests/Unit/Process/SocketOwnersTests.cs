@@ -21,14 +21,16 @@ public sealed class SocketOwnersTests
         "   0: 0100007F:1AE1 00000000:0000 0A 00000000:00000000 00:00000000 00000000   106        0 10 1 0000000000000000 100 0 0 10 0",
         "   1: 0100007F:1AE1 0100007F:D431 01 00000000:00000000 00:00000000 00000000   106        0 11 1 0000000000000000 20 4 30 10 -1",
         "   2: 0100007F:D431 0100007F:1AE1 01 00000000:00000000 00:00000000 00000000     0        0 12 1 0000000000000000 20 4 30 10 -1",
-        "   3: 0000000000000000FFFF00000200007F:1AE1 0000000000000000FFFF00000200007F:D432 01 00000000:00000000 00:00000000 00000000   106        0 13 1 0000000000000000 20 4 30 10 -1",
+        "   3: 0000000000000000FFFF00000200007F:1AE1 0000000000000000FFFF00000200007F:D432 01 00000000:00000000 00:00000000 00000000   "
+            + "106        0 13 1 0000000000000000 20 4 30 10 -1",
     ];
 
     [Theory]
     [InlineData("/tmp/a b/.s.PGSQL.6432", "222")]
     [InlineData("/tmp/a", null)]
     [InlineData("", null)]
-    public void Listening_unix_socket_is_found_by_its_whole_path(string path, string? inode) => Assert.Equal(inode, SocketOwners.FindListening(path, Unix));
+    public void Listening_unix_socket_is_found_by_its_whole_path(string path, string? inode) =>
+        Assert.Equal(inode, SocketOwners.FindListening(path, Unix));
 
     [Theory]
     [InlineData("127.0.0.1", 6881, 54321, "11")]
@@ -37,12 +39,15 @@ public sealed class SocketOwnersTests
     [InlineData("127.0.0.2", 6881, 54322, "13")]
     [InlineData("127.0.0.2", 6881, 54321, null)]
     public void End_of_a_connection_is_found_by_both_ends(string address, int here, int there, string? inode) =>
-        Assert.Equal(inode, SocketOwners.FindEnd(new IPEndPoint(IPAddress.Parse(address), here), new IPEndPoint(IPAddress.Parse(address), there), Tcp));
+        Assert.Equal(
+            inode,
+            SocketOwners.FindEnd(new IPEndPoint(IPAddress.Parse(address), here), new IPEndPoint(IPAddress.Parse(address), there), Tcp));
 
     [Theory]
     [InlineData("/usr/sbin/pgbouncer", "/usr/sbin/pgbouncer")]
     [InlineData("/usr/sbin/pgbouncer (deleted)", "/usr/sbin/pgbouncer")]
-    public void Program_is_the_file_that_lies_there_now(string link, string program) => Assert.Equal(program, PoolerProcesses.ProgramOf(link));
+    public void Program_is_the_file_that_lies_there_now(string link, string program) =>
+        Assert.Equal(program, PoolerProcesses.ProgramOf(link));
 
     [Theory]
     [InlineData("0::/system.slice/pgbouncer.service\n", "pgbouncer.service")]
@@ -53,22 +58,28 @@ public sealed class SocketOwnersTests
     [InlineData("0::/\n", "")]
     [InlineData("", "")]
     [InlineData("9:name=systemd:/\n0::/system.slice/pgbouncer.service\n", "pgbouncer.service")]
-    public void Unit_is_the_innermost_when_it_is_a_service(string controlGroups, string unit) => Assert.Equal(unit, PoolerProcesses.UnitOf(controlGroups));
+    public void Unit_is_the_innermost_when_it_is_a_service(string controlGroups, string unit) =>
+        Assert.Equal(unit, PoolerProcesses.UnitOf(controlGroups));
 
     [Theory]
     [InlineData(false, 1024)]
     [InlineData(true, 524288)]
     public void Limits_of_open_files_are_read(bool hard, long files) => Assert.Equal(files, PoolerProcesses.OpenFilesOf(
-        "Limit                     Soft Limit           Hard Limit           Units     \nMax open files            1024                 524288               files     \n", hard));
+        "Limit                     Soft Limit           Hard Limit           Units     \nMax open files            1024                 "
+            + "524288               files     \n",
+        hard));
 
     [Fact]
     public void An_error_file_is_one_that_can_be_opened_again()
     {
-        var file = Path.Combine(Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath(), $"{nameof(SocketOwnersTests)}-{Guid.NewGuid():N}");
+        var file = Path.Combine(
+            Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath(), $"{nameof(SocketOwnersTests)}-{Guid.NewGuid():N}");
         File.WriteAllText(file, "");
         try
         {
-            Assert.Equal([file, "/dev/null", "", "", "", ""], new[] { file, "/dev/null", "/dev/tty", "pipe:[12345]", file + " (deleted)", null }.Select(PoolerProcesses.ErrorFileOf));
+            Assert.Equal(
+                [file, "/dev/null", "", "", "", ""],
+                new[] { file, "/dev/null", "/dev/tty", "pipe:[12345]", file + " (deleted)", null }.Select(PoolerProcesses.ErrorFileOf));
         }
         finally
         {
@@ -77,5 +88,8 @@ public sealed class SocketOwnersTests
     }
 
     [Fact]
-    public void Limit_that_is_none_is_the_largest_number() => Assert.Equal(long.MaxValue, PoolerProcesses.OpenFilesOf("Max open files            unlimited            unlimited            files     \n", hard: true));
+    public void Limit_that_is_none_is_the_largest_number() =>
+        Assert.Equal(
+            long.MaxValue,
+            PoolerProcesses.OpenFilesOf("Max open files            unlimited            unlimited            files     \n", hard: true));
 }

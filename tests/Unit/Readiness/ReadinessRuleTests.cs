@@ -16,17 +16,36 @@ public sealed class ReadinessRuleTests
         { "nothing, as a standby", Sound, "pg02", "" },
         { "membership", Sound, "pg09", "is no node of the cluster" },
         { "an agent", Sound.Silent("pg02"), "pg02", "its agent does not answer (connection refused)" },
-        { "etcd", Sound with { Store = new StoreHealth(false, 0, []), Leader = null }, "pg02", "etcd does not answer, so that its role is not known" },
+        {
+            "etcd", Sound with { Store = new StoreHealth(false, 0, []), Leader = null }, "pg02",
+            "etcd does not answer, so that its role is not known"
+        },
         { "a server", Sound.Down("pg02"), "pg02", "its PostgreSQL is Stopped (no postmaster runs)" },
-        { "a server that streams", Sound.With("pg02", n => n with { State = NodeState.NotStreaming }), "pg02", "its PostgreSQL is NotStreaming" },
+        {
+            "a server that streams", Sound.With("pg02", n => n with { State = NodeState.NotStreaming }), "pg02",
+            "its PostgreSQL is NotStreaming"
+        },
         { "a leader", Sound with { Leader = null }, "pg02", "no node leads, so that its role is not known" },
-        { "its promotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg02", "it leads, and its PostgreSQL does not run as the primary yet" },
-        { "the new leader's promotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg03", "pg02 leads, and does not run as the primary yet" },
-        { "its demotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg01", "its PostgreSQL runs as a primary, and pg02 leads" },
+        {
+            "its promotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg02",
+            "it leads, and its PostgreSQL does not run as the primary yet"
+        },
+        {
+            "the new leader's promotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg03",
+            "pg02 leads, and does not run as the primary yet"
+        },
+        {
+            "its demotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg01",
+            "its PostgreSQL runs as a primary, and pg02 leads"
+        },
         { "the primary's server", Sound.Down("pg01"), "pg02", "pg01 leads, and does not run as the primary yet" },
         { "the primary's agent", Sound.Silent("pg01"), "pg02", "pg01 leads, and does not run as the primary yet" },
         { "a stream", Sound.Server("pg01", s => s with { Standbys = [] }), "pg02", "it does not stream from pg01" },
-        { "a stream that has caught up", Sound.Server("pg01", s => s with { Standbys = [.. s.Standbys.Select(p => p with { State = "catchup" })] }), "pg02", "it does not stream from pg01 yet: catchup" },
+        {
+            "a stream that has caught up",
+            Sound.Server("pg01", s => s with { Standbys = [.. s.Standbys.Select(p => p with { State = "catchup" })] }), "pg02",
+            "it does not stream from pg01 yet: catchup"
+        },
         { "the timeline", Sound.With("pg02", n => n with { Timeline = 4 }), "pg02", "it is on timeline 4, and pg01 on 5" },
     };
 
@@ -51,14 +70,18 @@ public sealed class ReadinessRuleTests
         Assert.Equal(["it is suspended by it@here: a new disk", "0 of 3 observers see it well, and 2 are needed"], readiness.Missing);
         Assert.False(readiness.IsReady);
         Assert.True(ReadinessRule.Judge(look, "pg02", NodeCondition.InRole).IsReady);
-        Assert.Equal(["what the observers see is not known"], ReadinessRule.Judge(look with { Consensus = null }, "pg01", NodeCondition.Ready).Missing);
+        Assert.Equal(
+            ["what the observers see is not known"],
+            ReadinessRule.Judge(look with { Consensus = null }, "pg01", NodeCondition.Ready).Missing);
     }
 
     [Fact]
     public void What_follows_from_something_else_is_not_said()
     {
-        Assert.Single(ReadinessRule.Judge(new ReadinessSnapshot(Sound.Silent("pg02"), Healthy("pg01", "pg03")), "pg02", NodeCondition.Ready).Missing);
-        Assert.Single(ReadinessRule.Judge(new ReadinessSnapshot(Sound with { Store = new StoreHealth(false, 0, []) }, null), "pg02", NodeCondition.Ready).Missing);
+        Assert.Single(
+            ReadinessRule.Judge(new ReadinessSnapshot(Sound.Silent("pg02"), Healthy("pg01", "pg03")), "pg02", NodeCondition.Ready).Missing);
+        Assert.Single(ReadinessRule.Judge(
+            new ReadinessSnapshot(Sound with { Store = new StoreHealth(false, 0, []) }, null), "pg02", NodeCondition.Ready).Missing);
     }
 
     [Fact]
@@ -71,13 +94,17 @@ public sealed class ReadinessRuleTests
 
     // What the resource agents say of pg02 and pg03 while a planned failover to pg01 settles.
     [Theory]
-    [InlineData(true, "HS:alone", "HS:alone", "Pacemaker does not see it stream yet (HS:alone)", "Pacemaker does not see it stream yet (HS:alone)")]
-    [InlineData(true, "HS:async", "HS:alone", "Pacemaker has no synchronous standby yet (HS:async)", "Pacemaker does not see it stream yet (HS:alone)")]
+    [InlineData(
+        true, "HS:alone", "HS:alone", "Pacemaker does not see it stream yet (HS:alone)", "Pacemaker does not see it stream yet (HS:alone)")]
+    [InlineData(
+        true, "HS:async", "HS:alone", "Pacemaker has no synchronous standby yet (HS:async)",
+        "Pacemaker does not see it stream yet (HS:alone)")]
     [InlineData(true, "HS:sync", "HS:alone", "", "Pacemaker does not see it stream yet (HS:alone)")]
     [InlineData(true, "HS:sync", "HS:potential", "", "")]
     [InlineData(true, "HS:async", "HS:sync", "", "")]
     [InlineData(false, "HS:async", "HS:async", "", "")]
-    public void Where_Pacemaker_decides_it_has_to_know_of_its_standbys_too(bool isSynchronous, string pg02, string pg03, string first, string second)
+    public void Where_Pacemaker_decides_it_has_to_know_of_its_standbys_too(
+        bool isSynchronous, string pg02, string pg03, string first, string second)
     {
         var view = SamplePacemaker.Sound().Seen(p => p with
         {
@@ -87,10 +114,13 @@ public sealed class ReadinessRuleTests
         });
         var look = new ReadinessSnapshot(view, Healthy("pg01", "pg02", "pg03"));
 
-        Assert.Equal(["", first, second], new[] { "pg01", "pg02", "pg03" }.Select(n => string.Join(", ", ReadinessRule.Judge(look, n, NodeCondition.Ready).Missing)));
+        Assert.Equal(
+            ["", first, second],
+            new[] { "pg01", "pg02", "pg03" }.Select(n => string.Join(", ", ReadinessRule.Judge(look, n, NodeCondition.Ready).Missing)));
         Assert.All(view.Nodes, n => Assert.True(ReadinessRule.Judge(look, n.Name, NodeCondition.InRole).IsReady));
 
-        static PacemakerMember Says(PacemakerMember member, string status) => member with { Evidence = status, State = status == "HS:alone" ? NodeState.NotStreaming : NodeState.Running };
+        static PacemakerMember Says(PacemakerMember member, string status) =>
+            member with { Evidence = status, State = status == "HS:alone" ? NodeState.NotStreaming : NodeState.Running };
     }
 
     [Fact]
@@ -102,5 +132,8 @@ public sealed class ReadinessRuleTests
 
     private static ConsensusView Healthy(params string[] nodes) => new(
         ["pg01", "pg02", "pg03"], ["pg01", "pg02", "pg03"], 2,
-        [.. new[] { "pg01", "pg02", "pg03" }.Select(n => new HealthVerdict(n, nodes.Contains(n) ? HealthState.Healthy : HealthState.Unhealthy, nodes.Contains(n) ? 3 : 0, 2, []))]);
+        [
+            .. new[] { "pg01", "pg02", "pg03" }.Select(n =>
+                new HealthVerdict(n, nodes.Contains(n) ? HealthState.Healthy : HealthState.Unhealthy, nodes.Contains(n) ? 3 : 0, 2, []))
+        ]);
 }

@@ -57,7 +57,10 @@ public sealed class ReadinessWaitTests
 
         var error = await Assert.ThrowsAsync<PgClusterException>(() => waiting);
         Assert.Equal(Reason.NodeNotReady, error.Reason);
-        Assert.Equal("not ready within 700ms: pg02: its agent does not answer (connection refused); pg03: its PostgreSQL is Stopped (no postmaster runs)", error.Message);
+        Assert.Equal(
+            "not ready within 700ms: pg02: its agent does not answer (connection refused); pg03: "
+                + "its PostgreSQL is Stopped (no postmaster runs)",
+            error.Message);
     }
 
     [Fact]
@@ -80,7 +83,9 @@ public sealed class ReadinessWaitTests
     public async Task A_store_that_goes_away_may_come_back()
     {
         var looks = 0;
-        _look = _ => looks++ == 0 ? throw new PgClusterException(Reason.StoreUnavailable, "etcd is gone") : Task.FromResult(Look(SampleView.Sound()));
+        _look = _ => looks++ == 0
+            ? throw new PgClusterException(Reason.StoreUnavailable, "etcd is gone")
+            : Task.FromResult(Look(SampleView.Sound()));
 
         var waiting = RunAsync(null);
         await NextAsync();
@@ -103,7 +108,8 @@ public sealed class ReadinessWaitTests
     [InlineData(-1)]
     [InlineData(8 * TimeSpan.TicksPerDay)]
     public async Task A_wait_has_a_sensible_length(long ticks) =>
-        Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => RunAsync(null, TimeSpan.FromTicks(ticks)))).Reason);
+        Assert.Equal(
+            Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => RunAsync(null, TimeSpan.FromTicks(ticks)))).Reason);
 
     [Fact]
     public async Task Whoever_asks_may_stop()
@@ -111,7 +117,8 @@ public sealed class ReadinessWaitTests
         _look = _ => Task.FromResult(Look(SampleView.Sound().Silent("pg02")));
         using var stop = new CancellationTokenSource();
 
-        var waiting = new ReadinessWait(_look, _time).RunAsync(null, NodeCondition.InRole, TimeSpan.FromMinutes(5), _looked.Add, stop.Token);
+        var waiting = new ReadinessWait(_look, _time)
+            .RunAsync(null, NodeCondition.InRole, TimeSpan.FromMinutes(5), _looked.Add, stop.Token);
         await stop.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);

@@ -19,7 +19,8 @@ public sealed class AgentRejoinRuleTests
     [InlineData(3, 90, 600, 3, RejoinMethod.Rewind)]
     [InlineData(2, 90, 600, 1, RejoinMethod.Impossible)]
     [InlineData(2, 90, 600, 2, RejoinMethod.Clone)]
-    internal void Only_wal_that_a_promotion_gave_up_is_discarded(int timeline, ulong forkedAt, ulong walEnd, int replaced, RejoinMethod expected)
+    internal void Only_wal_that_a_promotion_gave_up_is_discarded(
+        int timeline, ulong forkedAt, ulong walEnd, int replaced, RejoinMethod expected)
     {
         var situation = Situation(new TimelineHistory(timeline, timeline == 1 ? [] : [new(1, new Lsn(forkedAt))]), walEnd);
 
@@ -32,7 +33,8 @@ public sealed class AgentRejoinRuleTests
     [InlineData(false, RejoinMethod.Impossible)]
     internal void A_node_that_has_rewritten_wal_needs_a_base_backup(bool allowed, RejoinMethod expected) => Assert.Equal(
         expected,
-        RejoinRule.DecideForAgent(Situation(new TimelineHistory(1, []), 50), new RejoinOptions { AllowClone = allowed }, 1, hasRewrittenWal: true).Method);
+        RejoinRule.DecideForAgent(
+            Situation(new TimelineHistory(1, []), 50), new RejoinOptions { AllowClone = allowed }, 1, hasRewrittenWal: true).Method);
 
     private static RejoinSituation Situation(TimelineHistory history, ulong walEnd) =>
         new(new RejoinNode { SystemIdentifier = "1", History = history, WalEnd = new Lsn(walEnd), CanBeRewound = true }, Leader);

@@ -16,7 +16,8 @@ public sealed class LogicalSlotsTests
         UpstreamSlot = "pgcluster_pg01",
         ReplicationSettings = new Dictionary<string, string>
         {
-            ["wal_level"] = "replica", ["hot_standby_feedback"] = "off", ["sync_replication_slots"] = "off", ["synchronized_standby_slots"] = "",
+            ["wal_level"] = "replica", ["hot_standby_feedback"] = "off", ["sync_replication_slots"] = "off",
+            ["synchronized_standby_slots"] = "",
         },
     };
 
@@ -30,7 +31,9 @@ public sealed class LogicalSlotsTests
     public void A_standby_copies_slots_when_its_leader_has_logical_ones(string? version, bool hasLogical, bool isWanted, string expected)
     {
         var config = Config with { Rejoin = new RejoinConfig { LogicalSlots = isWanted } };
-        Assert.Equal(expected, Missing(config, Server with { Role = NodeRole.Standby, ServerVersion = version }, [new ReplicationSlot("reports", hasLogical, true, true)]));
+        Assert.Equal(expected, Missing(
+            config, Server with { Role = NodeRole.Standby, ServerVersion = version },
+            [new ReplicationSlot("reports", hasLogical, true, true)]));
     }
 
     [Fact]
@@ -86,7 +89,8 @@ public sealed class LogicalSlotsTests
         {
             Slots =
             [
-                new ReplicationSlot("marked", true, true, true), new ReplicationSlot("reports", true, true, false), new ReplicationSlot("barman", false, true, false),
+                new ReplicationSlot("marked", true, true, true), new ReplicationSlot("reports", true, true, false),
+                new ReplicationSlot("barman", false, true, false),
                 new ReplicationSlot("pg_16394_sync_16385_7394665715766464522", true, true, false),
             ],
         };
@@ -98,11 +102,20 @@ public sealed class LogicalSlotsTests
     [Fact]
     public void Lost_is_what_the_next_primary_has_no_complete_copy_of()
     {
-        var primary = Server with { Slots = [new ReplicationSlot("a", true, true, true), new ReplicationSlot("b", true, true, true), new ReplicationSlot("barman", false, true, false)] };
-        Assert.Equal(["b"], LogicalSlots.LostWith(primary, Server with { Slots = [new ReplicationSlot("a", true, false, true), new ReplicationSlot("b", true, false, false)] }));
+        var primary = Server with
+        {
+            Slots =
+            [
+                new ReplicationSlot("a", true, true, true), new ReplicationSlot("b", true, true, true),
+                new ReplicationSlot("barman", false, true, false)
+            ]
+        };
+        Assert.Equal(["b"], LogicalSlots.LostWith(
+            primary, Server with { Slots = [new ReplicationSlot("a", true, false, true), new ReplicationSlot("b", true, false, false)] }));
         Assert.Equal(["a", "b"], LogicalSlots.LostWith(primary, null));
     }
 
     private static string Missing(ClusterConfig config, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots) =>
-        string.Join(' ', LogicalSlots.MissingSettings(config, server, leaderSlots).Select(s => $"{s.Key}={s.Value}").Order(StringComparer.Ordinal));
+        string.Join(
+            ' ', LogicalSlots.MissingSettings(config, server, leaderSlots).Select(s => $"{s.Key}={s.Value}").Order(StringComparer.Ordinal));
 }

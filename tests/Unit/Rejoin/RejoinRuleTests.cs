@@ -10,7 +10,8 @@ namespace PgCluster.Tests.Unit.Rejoin;
 public sealed class RejoinRuleTests
 {
     // The upstream was promoted to timeline 3 at 0/500 and is at 0/900; timeline 1 ended at 0/200.
-    private static readonly RejoinUpstream Upstream = new("pg02", "7", TimelineHistory.Parse(3, "1\t0/200\tx\n2\t0/500\tx\n"), Lsn.Parse("0/900")) { OldestWal = Lsn.Parse("0/490") };
+    private static readonly RejoinUpstream Upstream = new(
+        "pg02", "7", TimelineHistory.Parse(3, "1\t0/200\tx\n2\t0/500\tx\n"), Lsn.Parse("0/900")) { OldestWal = Lsn.Parse("0/490") };
 
     private static readonly RejoinNode Node = new()
     {
@@ -29,50 +30,116 @@ public sealed class RejoinRuleTests
         { "ancestor, ends before the fork", Node, All, RejoinMethod.Follow, 0 },
         { "ancestor, ends at the fork", Node with { WalEnd = Lsn.Parse("0/500") }, All, RejoinMethod.Follow, 0 },
         { "ancestor, one byte beyond", Node with { WalEnd = Lsn.Parse("0/501") }, All, RejoinMethod.Rewind, 1 },
-        { "older ancestor, beyond its own end", Node with { History = On(1), WalEnd = Lsn.Parse("0/300") }, All, RejoinMethod.Rewind, 0x100 },
-        { "older ancestor, before its end", Node with { History = On(1), Checkpoint = Lsn.Parse("0/100"), WalEnd = Lsn.Parse("0/1F0") }, All, RejoinMethod.Follow, 0 },
+        {
+            "older ancestor, beyond its own end", Node with { History = On(1), WalEnd = Lsn.Parse("0/300") }, All, RejoinMethod.Rewind,
+            0x100
+        },
+        {
+            "older ancestor, before its end", Node with { History = On(1), Checkpoint = Lsn.Parse("0/100"), WalEnd = Lsn.Parse("0/1F0") },
+            All, RejoinMethod.Follow, 0
+        },
         { "same timeline, behind", Node with { History = Upstream.History, WalEnd = Lsn.Parse("0/800") }, All, RejoinMethod.Follow, 0 },
         { "same timeline, level", Node with { History = Upstream.History, WalEnd = Lsn.Parse("0/900") }, All, RejoinMethod.Follow, 0 },
-        { "same timeline, ahead: pg_rewind sees nothing to do", Node with { History = Upstream.History, WalEnd = Lsn.Parse("0/910") }, All, RejoinMethod.Clone, 0x10 },
-        { "same number, other line", Node with { History = On(3, "1\t0/200\tx\n2\t0/450\tx\n"), WalEnd = Lsn.Parse("0/460") }, All, RejoinMethod.Clone, 0x10 },
-        { "a later timeline of its own", Node with { History = On(4, "1\t0/200\tx\n2\t0/500\tx\n3\t0/600\tx\n"), WalEnd = Lsn.Parse("0/600") }, All, RejoinMethod.Rewind, 0 },
-        { "a later timeline off an older one", Node with { History = On(5, "1\t0/200\tx\n2\t0/490\tx\n"), WalEnd = Lsn.Parse("0/4A0") }, All, RejoinMethod.Rewind, 0x10 },
-        { "a later timeline, the upstream behind the fork", Node with { History = On(4, "1\t0/200\tx\n2\t0/500\tx\n3\t0/A00\tx\n"), WalEnd = Lsn.Parse("0/A01") }, All, RejoinMethod.Clone, 0x101 },
+        {
+            "same timeline, ahead: pg_rewind sees nothing to do", Node with { History = Upstream.History, WalEnd = Lsn.Parse("0/910") },
+            All, RejoinMethod.Clone, 0x10
+        },
+        {
+            "same number, other line", Node with { History = On(3, "1\t0/200\tx\n2\t0/450\tx\n"), WalEnd = Lsn.Parse("0/460") }, All,
+            RejoinMethod.Clone, 0x10
+        },
+        {
+            "a later timeline of its own",
+            Node with { History = On(4, "1\t0/200\tx\n2\t0/500\tx\n3\t0/600\tx\n"), WalEnd = Lsn.Parse("0/600") }, All, RejoinMethod.Rewind,
+            0
+        },
+        {
+            "a later timeline off an older one", Node with { History = On(5, "1\t0/200\tx\n2\t0/490\tx\n"), WalEnd = Lsn.Parse("0/4A0") },
+            All, RejoinMethod.Rewind, 0x10
+        },
+        {
+            "a later timeline, the upstream behind the fork",
+            Node with { History = On(4, "1\t0/200\tx\n2\t0/500\tx\n3\t0/A00\tx\n"), WalEnd = Lsn.Parse("0/A01") }, All, RejoinMethod.Clone,
+            0x101
+        },
         { "no ancestor in common", Node with { History = On(9, "8\t0/100\tx\n") }, All, RejoinMethod.Clone, null },
         { "no hints and no checksums", Node with { WalEnd = Lsn.Parse("0/600"), CanBeRewound = false }, All, RejoinMethod.Clone, 0x100 },
         { "no rewind allowed", Node with { WalEnd = Lsn.Parse("0/600") }, All with { AllowRewind = false }, RejoinMethod.Clone, 0x100 },
-        { "nothing allowed", Node with { WalEnd = Lsn.Parse("0/600") }, All with { AllowRewind = false, AllowClone = false }, RejoinMethod.Impossible, 0x100 },
+        {
+            "nothing allowed", Node with { WalEnd = Lsn.Parse("0/600") }, All with { AllowRewind = false, AllowClone = false },
+            RejoinMethod.Impossible, 0x100
+        },
         { "nothing allowed, nothing needed", Node, All with { AllowRewind = false, AllowClone = false }, RejoinMethod.Follow, 0 },
         { "another cluster", Node with { SystemIdentifier = "8" }, All, RejoinMethod.Impossible, null },
-        { "another cluster, clone asked for", Node with { SystemIdentifier = "8" }, All with { CloneAnyway = true }, RejoinMethod.Clone, null },
-        { "fine, clone asked for", Node with { WalEnd = Lsn.Parse("0/600") }, All with { CloneAnyway = true, AllowClone = false }, RejoinMethod.Clone, 0x100 },
+        {
+            "another cluster, clone asked for", Node with { SystemIdentifier = "8" }, All with { CloneAnyway = true }, RejoinMethod.Clone,
+            null
+        },
+        {
+            "fine, clone asked for", Node with { WalEnd = Lsn.Parse("0/600") }, All with { CloneAnyway = true, AllowClone = false },
+            RejoinMethod.Clone, 0x100
+        },
         { "no data", new RejoinNode { HasData = false }, All, RejoinMethod.Clone, 0 },
         { "no data, no clone", new RejoinNode { HasData = false }, All with { AllowClone = false }, RejoinMethod.Impossible, 0 },
-        { "no data, and nowhere to copy to", new RejoinNode { HasData = false, CopyObstacle = "a mount point" }, All, RejoinMethod.Impossible, 0 },
-        { "clone asked for, and nowhere to copy to", Node with { CopyObstacle = "a mount point" }, All with { CloneAnyway = true }, RejoinMethod.Impossible, 0 },
+        {
+            "no data, and nowhere to copy to", new RejoinNode { HasData = false, CopyObstacle = "a mount point" }, All,
+            RejoinMethod.Impossible, 0
+        },
+        {
+            "clone asked for, and nowhere to copy to", Node with { CopyObstacle = "a mount point" }, All with { CloneAnyway = true },
+            RejoinMethod.Impossible, 0
+        },
         { "nowhere to copy to, and no need", Node with { CopyObstacle = "a mount point" }, All, RejoinMethod.Follow, 0 },
-        { "nowhere to copy to, but it can be rewound", Node with { WalEnd = Lsn.Parse("0/501"), CopyObstacle = "a mount point" }, All, RejoinMethod.Rewind, 1 },
+        {
+            "nowhere to copy to, but it can be rewound", Node with { WalEnd = Lsn.Parse("0/501"), CopyObstacle = "a mount point" }, All,
+            RejoinMethod.Rewind, 1
+        },
         { "its next WAL is gone from the upstream", Node with { NextWal = Lsn.Parse("0/480") }, All, RejoinMethod.Clone, 0 },
-        { "its next WAL is gone, no clone", Node with { NextWal = Lsn.Parse("0/480") }, All with { AllowClone = false }, RejoinMethod.Impossible, 0 },
-        { "its next WAL is the oldest there", Node with { WalEnd = Lsn.Parse("0/490"), NextWal = Lsn.Parse("0/490") }, All, RejoinMethod.Follow, 0 },
-        { "its next WAL is gone, but it has more than the upstream", Node with { WalEnd = Lsn.Parse("0/600"), NextWal = Lsn.Parse("0/480") }, All, RejoinMethod.Rewind, 0x100 },
+        {
+            "its next WAL is gone, no clone", Node with { NextWal = Lsn.Parse("0/480") }, All with { AllowClone = false },
+            RejoinMethod.Impossible, 0
+        },
+        {
+            "its next WAL is the oldest there", Node with { WalEnd = Lsn.Parse("0/490"), NextWal = Lsn.Parse("0/490") }, All,
+            RejoinMethod.Follow, 0
+        },
+        {
+            "its next WAL is gone, but it has more than the upstream",
+            Node with { WalEnd = Lsn.Parse("0/600"), NextWal = Lsn.Parse("0/480") }, All, RejoinMethod.Rewind, 0x100
+        },
         { "half rewound, would fit", Node with { HalfRewound = true }, All, RejoinMethod.Rewind, null },
         { "half rewound, no rewind", Node with { HalfRewound = true }, All with { AllowRewind = false }, RejoinMethod.Clone, null },
-        { "half rewound, on the upstream's timeline", Node with { HalfRewound = true, History = Upstream.History }, All, RejoinMethod.Rewind, null },
+        {
+            "half rewound, on the upstream's timeline", Node with { HalfRewound = true, History = Upstream.History }, All,
+            RejoinMethod.Rewind, null
+        },
         { "runs as a primary", Node with { Running = true }, All, RejoinMethod.Impossible, null },
-        { "running standby beyond the fork", Node with { Running = true, Role = NodeRole.Standby, WalEnd = Lsn.Parse("0/600") }, All, RejoinMethod.Rewind, 0x100 },
+        {
+            "running standby beyond the fork", Node with { Running = true, Role = NodeRole.Standby, WalEnd = Lsn.Parse("0/600") }, All,
+            RejoinMethod.Rewind, 0x100
+        },
         { "running standby before the fork", Node with { Running = true, Role = NodeRole.Standby }, All, RejoinMethod.Follow, 0 },
         { "end unknown, clean primary before", Node with { WalEnd = null, CleanShutdown = true }, All, RejoinMethod.Follow, 0 },
-        { "end unknown, clean primary beyond", Node with { WalEnd = null, CleanShutdown = true, Checkpoint = Lsn.Parse("0/500") }, All, RejoinMethod.Rewind, null },
+        {
+            "end unknown, clean primary beyond", Node with { WalEnd = null, CleanShutdown = true, Checkpoint = Lsn.Parse("0/500") }, All,
+            RejoinMethod.Rewind, null
+        },
         { "end unknown, crashed", Node with { WalEnd = null }, All, RejoinMethod.Rewind, null },
-        { "end unknown, clean standby may have received more", Node with { WalEnd = null, CleanShutdown = true, Role = NodeRole.Standby }, All, RejoinMethod.Rewind, null },
-        { "end unknown, same timeline, clean primary", Node with { WalEnd = null, CleanShutdown = true, History = Upstream.History }, All, RejoinMethod.Follow, 0 },
+        {
+            "end unknown, clean standby may have received more", Node with { WalEnd = null, CleanShutdown = true, Role = NodeRole.Standby },
+            All, RejoinMethod.Rewind, null
+        },
+        {
+            "end unknown, same timeline, clean primary", Node with { WalEnd = null, CleanShutdown = true, History = Upstream.History }, All,
+            RejoinMethod.Follow, 0
+        },
     };
 
     [Fact]
     public void Without_full_page_writes_at_the_upstream_nothing_is_rewound()
     {
-        var plan = RejoinRule.Decide(new RejoinSituation(Node with { WalEnd = Lsn.Parse("0/501") }, Upstream with { FullPageWrites = false }), All);
+        var plan = RejoinRule.Decide(
+            new RejoinSituation(Node with { WalEnd = Lsn.Parse("0/501") }, Upstream with { FullPageWrites = false }), All);
 
         Assert.Equal(RejoinMethod.Clone, plan.Method);
         Assert.Contains($"full_page_writes on {Upstream.Name}", plan.Why, StringComparison.Ordinal);
@@ -90,8 +157,11 @@ public sealed class RejoinRuleTests
     [Fact]
     public void A_plan_says_where_they_part_and_what_is_lost()
     {
-        var plan = RejoinRule.Decide(new RejoinSituation(Node with { WalEnd = Lsn.Parse("0/600") }, Upstream), All with { KeepCopy = true });
-        Assert.Equal((Lsn.Parse("0/500"), 2, 0x100L, true), (plan.Fork!.Value, plan.DiscardedTimeline!.Value, plan.DiscardedBytes!.Value, plan.KeepCopy));
+        var plan = RejoinRule.Decide(
+            new RejoinSituation(Node with { WalEnd = Lsn.Parse("0/600") }, Upstream), All with { KeepCopy = true });
+        Assert.Equal(
+            (Lsn.Parse("0/500"), 2, 0x100L, true),
+            (plan.Fork!.Value, plan.DiscardedTimeline!.Value, plan.DiscardedBytes!.Value, plan.KeepCopy));
         Assert.Contains("beyond what pg02 has", plan.Why, StringComparison.Ordinal);
     }
 
@@ -103,7 +173,9 @@ public sealed class RejoinRuleTests
         Assert.Equal(new TimelineFork(2, Lsn.Parse("0/500")), one.ForkFrom(Upstream.History));
         Assert.Equal(new TimelineFork(3, null), Upstream.History.ForkFrom(Upstream.History));
         Assert.Equal(new TimelineFork(1, Lsn.Parse("0/100")), one.ForkFrom(TimelineHistory.Parse(2, "1\t0/100\tx")));
-        Assert.Equal((1, 2, 4), (one.TimelineBefore(Lsn.Parse("0/200")), one.TimelineBefore(Lsn.Parse("0/201")), one.TimelineBefore(Lsn.Parse("0/501"))));
+        Assert.Equal(
+            (1, 2, 4),
+            (one.TimelineBefore(Lsn.Parse("0/200")), one.TimelineBefore(Lsn.Parse("0/201")), one.TimelineBefore(Lsn.Parse("0/501"))));
         Assert.Equal((Lsn.Zero, Lsn.Parse("0/200"), Lsn.Parse("0/500")), (one.BeginOf(1), one.BeginOf(2), one.BeginOf(4)));
         Assert.Throws<FormatException>(() => TimelineHistory.Parse(2, "1\tsoon\tx"));
     }
@@ -115,7 +187,9 @@ public sealed class RejoinRuleTests
             var (node, upstream) = situation;
             var plan = RejoinRule.Decide(situation, options);
             var kept = Kept(node, upstream);
-            Assert.True(plan.Method != RejoinMethod.Follow || (node.WalEnd <= kept && !node.HalfRewound), $"follows with WAL to {node.WalEnd}, shared to {kept}");
+            Assert.True(
+                plan.Method != RejoinMethod.Follow || (node.WalEnd <= kept && !node.HalfRewound),
+                $"follows with WAL to {node.WalEnd}, shared to {kept}");
             Assert.True(plan.Method != RejoinMethod.Rewind || (node.CanBeRewound && options.AllowRewind));
             Assert.True(plan.Method != RejoinMethod.Clone || options.AllowClone || options.CloneAnyway);
             Assert.True(plan.Method == RejoinMethod.Follow || plan.DiscardedBytes is null or >= 0);
@@ -125,7 +199,8 @@ public sealed class RejoinRuleTests
             }
 
             var everything = RejoinRule.Decide(situation, new RejoinOptions());
-            Assert.True(plan.Method == RejoinMethod.Impossible || everything.Method != RejoinMethod.Impossible, "more may be done, and less can");
+            Assert.True(
+                plan.Method == RejoinMethod.Impossible || everything.Method != RejoinMethod.Impossible, "more may be done, and less can");
         }).Verify(cases: 3000);
 
     [Fact]
@@ -139,7 +214,9 @@ public sealed class RejoinRuleTests
     }
 
     private static TimelineHistory On(int timeline, string? text = null) =>
-        text is null ? new(timeline, [.. Upstream.History.Switches.Where(s => s.Timeline < timeline)]) : TimelineHistory.Parse(timeline, text);
+        text is null
+            ? new(timeline, [.. Upstream.History.Switches.Where(s => s.Timeline < timeline)])
+            : TimelineHistory.Parse(timeline, text);
 
     /// <summary>How far both have the same bytes, found byte by byte from who wrote which: what the histories are an index of.</summary>
     private static Lsn? Kept(RejoinNode node, RejoinUpstream upstream)
@@ -185,7 +262,8 @@ public sealed class RejoinRuleTests
                 WalEnd = new Lsn(ownEnd),
             },
             new RejoinUpstream(
-                "up", "7", upstreamTimelines, new Lsn(Math.Max((ulong)position, upstreamTimelines.BeginOf(upstreamTimelines.Timeline).Value + 1))));
+                "up", "7", upstreamTimelines,
+                new Lsn(Math.Max((ulong)position, upstreamTimelines.BeginOf(upstreamTimelines.Timeline).Value + 1))));
 
     /// <summary>Timelines 1, 2, … that end one after the other.</summary>
     private static Gen<TimelineHistory> Lines() =>

@@ -14,25 +14,39 @@ public sealed class RepairPlanTests
     private static readonly RejoinSituation Ahead = new(
         new RejoinNode
         {
-            SystemIdentifier = "1", Role = NodeRole.Primary, History = new TimelineHistory(4, []), Checkpoint = Lsn.Parse("0/400"), WalEnd = Lsn.Parse("0/600"), CanBeRewound = true,
+            SystemIdentifier = "1", Role = NodeRole.Primary, History = new TimelineHistory(4, []), Checkpoint = Lsn.Parse("0/400"),
+            WalEnd = Lsn.Parse("0/600"), CanBeRewound = true,
         },
         new RejoinUpstream("pg01", "1", new TimelineHistory(5, [new TimelineSwitch(4, Lsn.Parse("0/500"))]), Lsn.Parse("0/900")));
 
-    public static IEnumerable<ITheoryDataRow> Early => new TheoryData<string, Func<ClusterView, ClusterView>, string, RepairMethod, Reason?, string>
-    {
-        { "needs a look", v => v.Down("pg03"), "pg03", RepairMethod.Auto, null, "" },
-        { "clone of one that streams", v => v, "pg03", RepairMethod.Clone, null, "" },
-        { "streams elsewhere", v => v.With("pg03", n => n with { Upstream = "pg02" }), "pg03", RepairMethod.Auto, null, "" },
-        { "streams an old timeline", v => v.With("pg03", n => n with { Timeline = 4 }), "pg03", RepairMethod.Auto, null, "" },
-        { "unknown", v => v, "pg09", RepairMethod.Auto, Reason.NodeNotFound, "pg01, pg02, pg03" },
-        { "leads", v => v, "pg01", RepairMethod.Clone, Reason.NodeNeeded, "pg01 leads" },
-        { "holds the lease, and is down", v => (v with { Leader = new LeaderRecord("pg03", 5, "t") }).Down("pg03"), "pg03", RepairMethod.Auto, Reason.NodeNeeded, "pg03 leads" },
-        { "no primary", v => v.Down("pg01").Down("pg03"), "pg03", RepairMethod.Auto, Reason.NoPrimary, "no primary" },
-        { "a primary without the lease", v => (v with { Leader = null }).Down("pg03"), "pg03", RepairMethod.Auto, Reason.NoPrimary, "nobody holds the leader's lease" },
-        { "silent agent", v => v.Silent("pg03"), "pg03", RepairMethod.Auto, Reason.AgentUnreachable, "connection refused" },
-        { "locked", v => (v with { Lock = new StoreLockState("k", 1, new LockHolder("bob@db", "failover to pg02")) }).Down("pg03"), "pg03", RepairMethod.Auto, Reason.LockHeld, "bob@db" },
-        { "no quorum", v => (v with { Store = v.Store with { HasQuorum = false } }).Down("pg03"), "pg03", RepairMethod.Auto, Reason.NoQuorum, "linearizable" },
-    };
+    public static IEnumerable<ITheoryDataRow> Early =>
+        new TheoryData<string, Func<ClusterView, ClusterView>, string, RepairMethod, Reason?, string>
+        {
+            { "needs a look", v => v.Down("pg03"), "pg03", RepairMethod.Auto, null, "" },
+            { "clone of one that streams", v => v, "pg03", RepairMethod.Clone, null, "" },
+            { "streams elsewhere", v => v.With("pg03", n => n with { Upstream = "pg02" }), "pg03", RepairMethod.Auto, null, "" },
+            { "streams an old timeline", v => v.With("pg03", n => n with { Timeline = 4 }), "pg03", RepairMethod.Auto, null, "" },
+            { "unknown", v => v, "pg09", RepairMethod.Auto, Reason.NodeNotFound, "pg01, pg02, pg03" },
+            { "leads", v => v, "pg01", RepairMethod.Clone, Reason.NodeNeeded, "pg01 leads" },
+            {
+                "holds the lease, and is down", v => (v with { Leader = new LeaderRecord("pg03", 5, "t") }).Down("pg03"), "pg03",
+                RepairMethod.Auto, Reason.NodeNeeded, "pg03 leads"
+            },
+            { "no primary", v => v.Down("pg01").Down("pg03"), "pg03", RepairMethod.Auto, Reason.NoPrimary, "no primary" },
+            {
+                "a primary without the lease", v => (v with { Leader = null }).Down("pg03"), "pg03", RepairMethod.Auto, Reason.NoPrimary,
+                "nobody holds the leader's lease"
+            },
+            { "silent agent", v => v.Silent("pg03"), "pg03", RepairMethod.Auto, Reason.AgentUnreachable, "connection refused" },
+            {
+                "locked", v => (v with { Lock = new StoreLockState("k", 1, new LockHolder("bob@db", "failover to pg02")) }).Down("pg03"),
+                "pg03", RepairMethod.Auto, Reason.LockHeld, "bob@db"
+            },
+            {
+                "no quorum", v => (v with { Store = v.Store with { HasQuorum = false } }).Down("pg03"), "pg03", RepairMethod.Auto,
+                Reason.NoQuorum, "linearizable"
+            },
+        };
 
     [Theory]
     [MemberData(nameof(Early))]
@@ -68,7 +82,8 @@ public sealed class RepairPlanTests
     {
         var plan = Assess(Ahead, Request with { KeepCopy = true });
 
-        Assert.Equal((RepairMethod.Rewind, "pg01", true, true, true), (plan.Method, plan.Upstream, plan.Needed, plan.Discards, plan.KeepCopy));
+        Assert.Equal(
+            (RepairMethod.Rewind, "pg01", true, true, true), (plan.Method, plan.Upstream, plan.Needed, plan.Discards, plan.KeepCopy));
         Assert.Equal(("0/500", 4, 5), (plan.ForkLsn, plan.Timeline, plan.UpstreamTimeline));
         Assert.Equal((0x100, "0/500", "0/600", 4711L), (plan.DiscardedBytes, plan.DiscardedFrom, plan.DiscardedTo, plan.CopyBytes));
         Assert.Equal(["lock", "recheck", "rewind", "stream"], plan.Operation.Steps.Select(s => s.Name));
@@ -108,7 +123,8 @@ public sealed class RepairPlanTests
     [Fact]
     public void A_synchronous_standby_that_is_copied_is_warned_about()
     {
-        var plan = Plans.Of(SampleView.Sound(), Request with { Method = RepairMethod.Clone }, new RejoinInspection(Ahead, null), new FailoverConfig());
+        var plan = Plans.Of(
+            SampleView.Sound(), Request with { Method = RepairMethod.Clone }, new RejoinInspection(Ahead, null), new FailoverConfig());
 
         Assert.Equal(["Synchronous"], plan.Operation.Checks.Where(c => c.Status == CheckStatus.Warning).Select(c => c.Name));
         Assert.Null(plan.CopyBytes);

@@ -46,7 +46,9 @@ public sealed class SlotRuleTests
     [Fact]
     public void Slots_of_others_are_none_of_ours()
     {
-        var there = Primary(Slot("pgcluster_pg02", 1), Slot("pgcluster_pg03", 1), Slot("barman", 1), Slot(SlotName.Anchor, 1), new ReplicationSlot("pgcluster_logical", true, false, false));
+        var there = Primary(
+            Slot("pgcluster_pg02", 1), Slot("pgcluster_pg03", 1), Slot("barman", 1), Slot(SlotName.Anchor, 1),
+            new ReplicationSlot("pgcluster_logical", true, false, false));
         Assert.False(SlotRule.Differ(there, ["pg02", "pg03"]));
         Assert.True(SlotRule.Differ(there, ["pg02"]));
         Assert.True(SlotRule.Differ(there, ["pg02", "pg03", "pg04"]));
@@ -66,7 +68,9 @@ public sealed class SlotRuleTests
     {
         var config = Config with { Rejoin = new RejoinConfig { Slots = slots } };
         var standby = Primary() with { Role = NodeRole.Standby, UpstreamSlot = present };
-        Assert.Equal(expected, SlotRule.ToStreamThrough(config, "pg02", standby, [Slot("pgcluster_pg02", (ulong?)keptFrom), Slot("of_an_operator", 1)]));
+        Assert.Equal(
+            expected,
+            SlotRule.ToStreamThrough(config, "pg02", standby, [Slot("pgcluster_pg02", (ulong?)keptFrom), Slot("of_an_operator", 1)]));
         Assert.NotEqual("pgcluster_pg02", SlotRule.ToStreamThrough(config, "pg02", standby, [Slot("pgcluster_pg03", 1)]));
     }
 
@@ -81,7 +85,8 @@ public sealed class SlotRuleTests
         Assert.Empty(SlotRule.Bypassed(Config, primary with { Slots = [Slot("pgcluster_pg02", 100, active: true)] }));
     }
 
-    private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
+    private static NodeConfig Node(string name) =>
+        new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
 
     private static PostgresStatus Primary(params ReplicationSlot[] slots) =>
         new() { State = NodeState.Running, Role = NodeRole.Primary, Lsn = new Lsn(5000), Slots = slots };

@@ -17,7 +17,10 @@ public sealed class RestartPlanTests
         Assert.Null(plan.Refusal);
         Assert.Equal(("restart", "pg02,pg03,pg01", "pg01"), (plan.Kind, plan.Node, plan.From));
         Assert.Equal(
-            ["lock ", "recheck ", "restart pg02", "stream pg02", "restart pg03", "stream pg03", "checkpoint pg01", "pause app", "restart pg01", "resume app", "stream pg02,pg03"],
+            [
+                "lock ", "recheck ", "restart pg02", "stream pg02", "restart pg03", "stream pg03", "checkpoint pg01", "pause app",
+                "restart pg01", "resume app", "stream pg02,pg03"
+            ],
             plan.Steps.Select(s => $"{s.Name} {s.Node}"));
         Assert.Equal(Enumerable.Range(1, 11), plan.Steps.Select(s => s.Number));
         Assert.NotEmpty(plan.Steps.Single(s => s.Name == "pause").Undo);
@@ -54,7 +57,10 @@ public sealed class RestartPlanTests
 
         Assert.Equal("pg01,pg02,pg03", plan.Node);
         Assert.Equal(
-            ["checkpoint pg01", "pause app", "restart pg01", "resume app", "stream pg02,pg03", "restart pg02", "stream pg02", "restart pg03", "stream pg03"],
+            [
+                "checkpoint pg01", "pause app", "restart pg01", "resume app", "stream pg02,pg03", "restart pg02", "stream pg02",
+                "restart pg03", "stream pg03"
+            ],
             plan.Steps.Skip(2).Select(s => $"{s.Name} {s.Node}"));
     }
 
@@ -88,9 +94,19 @@ public sealed class RestartPlanTests
         { "no primary", v => v.Down("pg01"), ["pg03"], Reason.NoPrimary, "nobody runs" },
         { "no leader", v => v with { Leader = null }, ["pg03"], Reason.NoPrimary, "nobody holds" },
         { "archiver", v => v.Server("pg01", s => s with { ArchiverFailing = true }), ["pg01"], Reason.PreflightFailed, "last run failed" },
-        { "pooler", v => v with { Poolers = [.. v.Poolers.Select(p => p with { Pooler = p.Pooler with { State = PoolerState.Unreachable, Evidence = "refused" } })] }, null, Reason.PoolerUnreachable, "app" },
         {
-            "order", v => v.Server("pg01", s => s with { HotStandbyLimits = Senders, PendingSettings = [new("max_wal_senders", "10", "20")] }).Server("pg02", s => s with { HotStandbyLimits = Senders }),
+            "pooler",
+            v => v with
+            {
+                Poolers =
+                    [.. v.Poolers.Select(p => p with { Pooler = p.Pooler with { State = PoolerState.Unreachable, Evidence = "refused" } })]
+            },
+            null, Reason.PoolerUnreachable, "app"
+        },
+        {
+            "order",
+            v => v.Server("pg01", s => s with { HotStandbyLimits = Senders, PendingSettings = [new("max_wal_senders", "10", "20")] })
+                .Server("pg02", s => s with { HotStandbyLimits = Senders }),
             null, Reason.PreflightFailed, "pg02 would have max_wal_senders = 10"
         },
     };
@@ -99,7 +115,8 @@ public sealed class RestartPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void A_check_that_says_no_names_what_it_saw(string what, Func<ClusterView, ClusterView> change, string[]? nodes, Reason reason, string evidence)
+    internal void A_check_that_says_no_names_what_it_saw(
+        string what, Func<ClusterView, ClusterView> change, string[]? nodes, Reason reason, string evidence)
     {
         var plan = Assess(change(SampleView.Sound()), new RestartRequest { Nodes = nodes });
 

@@ -25,11 +25,17 @@ public sealed class FailureDomainTests
         Assert.Equal(isElsewhere, NodePreference.InPlaceOf(nodes[0].FailureDomain).IsElsewhere(nodes[1].FailureDomain));
 
         // As an agent of any version wrote it into etcd.
-        var records = new[] { covered, other }.Select((d, i) => (Name: file.Nodes[i].Name, Record: MemberRecord.FromJson(new MemberRecord { FailureDomain = d }.ToJson())!)).ToDictionary(r => r.Name, r => r.Record);
+        var records = new[] { covered, other }
+            .Select((d, i) => (Name: file.Nodes[i].Name, Record: MemberRecord.FromJson(new MemberRecord { FailureDomain = d }.ToJson())!))
+            .ToDictionary(r => r.Name, r => r.Record);
         var members = MemberOverlay.Apply(file, new Members(records, 1)).Nodes;
         Assert.Equal(isElsewhere, NodePreference.Spreading(members[0].FailureDomain).IsElsewhere(members[1].FailureDomain));
 
-        RoleMember[] voters = [.. new[] { covered, other }.Select((d, i) => RoleMemberReader.Read([new("name", $"pg0{i}"), new("role", "voter"), new("failure_domain", d)]))];
+        RoleMember[] voters =
+        [
+            .. new[] { covered, other }
+                .Select((d, i) => RoleMemberReader.Read([new("name", $"pg0{i}"), new("role", "voter"), new("failure_domain", d)]))
+        ];
         var census = new RoleCount(voters);
         Assert.Equal((isElsewhere ? 2 : 1, isElsewhere ? 1 : 2), (census.VoterDomains, census.VotersBeside(voters[0])));
     }

@@ -45,14 +45,17 @@ public sealed class RoleMemberReaderTests
     [InlineData("Unknown", "Sync", "Unreachable", "Voter offline")]
     public void A_node_of_a_cluster_is_what_one_look_shows(string role, string sync, string state, string expected)
     {
-        var snake = $$"""{ "cluster": "demo", "nodes": [{ "name": "pg01", "role": "{{role}}", "sync_state": "{{sync}}", "state": "{{state}}", "failure_domain": "a", "weight": 2, "no_failover": true, "suspended": null, "timeline": 3 }] }""";
-        var numbers = $$"""[{ "Name": "pg01", "Role": {{(int)Enum.Parse<NodeRole>(role)}}, "SyncState": {{(int)Enum.Parse<SyncState>(sync)}}, "State": {{(int)Enum.Parse<NodeState>(state)}}, "FailureDomain": "a", "Weight": 2, "NoFailover": true, "PendingSettings": [] }]""";
+        var snake =
+            $$"""{ "cluster": "demo", "nodes": [{ "name": "pg01", "role": "{{role}}", "sync_state": "{{sync}}", "state": "{{state}}", "failure_domain": "a", "weight": 2, "no_failover": true, "suspended": null, "timeline": 3 }] }""";
+        var numbers =
+            $$"""[{ "Name": "pg01", "Role": {{(int)Enum.Parse<NodeRole>(role)}}, "SyncState": {{(int)Enum.Parse<SyncState>(sync)}}, "State": {{(int)Enum.Parse<NodeState>(state)}}, "FailureDomain": "a", "Weight": 2, "NoFailover": true, "PendingSettings": [] }]""";
 
         foreach (var json in (string[])[snake, numbers])
         {
             var member = Assert.Single(RoleMemberReader.Read(json));
             Assert.Equal(expected, $"{member.Role}{(member.IsPrimary ? " primary" : "")} {(member.IsOnline ? "online" : "offline")}");
-            Assert.Equal(("pg01", "a", 2, true, null), (member.Name, member.FailureDomain, member.Weight, member.NoFailover, member.Suspended));
+            Assert.Equal(
+                ("pg01", "a", 2, true, null), (member.Name, member.FailureDomain, member.Weight, member.NoFailover, member.Suspended));
         }
     }
 

@@ -55,7 +55,9 @@ public sealed class RolePlannerTests
         Assert.Single(plan.Members, m => m.IsPrimary);
 
         // Either it can be stopped, or it is said why not.
-        Assert.Equal(plan.Members.Single(m => m.Node == node).After != MemberRole.Spare, plan.Warnings.Any(w => w.StartsWith($"{node} stays", StringComparison.Ordinal)));
+        Assert.Equal(
+            plan.Members.Single(m => m.Node == node).After != MemberRole.Spare,
+            plan.Warnings.Any(w => w.StartsWith($"{node} stays", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -79,19 +81,29 @@ public sealed class RolePlannerTests
         var relaxed = RolePlanner.Balance(members, Request with { Mode = RoleMode.Relaxed });
         Assert.True(Assert.Single(relaxed.Changes).Degrades);
         Assert.Equal(
-            ["3 is offline and nobody can take its place: dropped, so that commits go on with 2 of 3 voters", "only 2 of 3 requested voters: nobody else can be one"],
+            [
+                "3 is offline and nobody can take its place: dropped, so that commits go on with 2 of 3 voters",
+                "only 2 of 3 requested voters: nobody else can be one"
+            ],
             relaxed.Warnings);
-        Assert.Equal(["2 members are too few for 3 voters: ask for 2 voters and each is one"], RolePlanner.Balance(Roster.Parse("1V 2P"), Request).Warnings);
+        Assert.Equal(
+            ["2 members are too few for 3 voters: ask for 2 voters and each is one"],
+            RolePlanner.Balance(Roster.Parse("1V 2P"), Request).Warnings);
         Assert.Empty(RolePlanner.Balance(Roster.Parse("1V 2V 3V"), Request).Warnings);
     }
 
     [Theory]
     [InlineData("1V 2V 3V-off 4S(0,15) 5S(0,5) 6S(0,10)", "6", "is a non-voting standby already; no voter: 5 has weight -5 and it has -10")]
-    [InlineData("1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "4", "is a non-voting standby already; no voter: 6 is in another failure domain than 0")]
+    [InlineData(
+        "1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "4", "is a non-voting standby already; no voter: 6 is in another failure domain than 0")]
     [InlineData("1V 2V 3P 4P", "4", "only 0 of 3 requested non-voting standbys")]
-    [InlineData("1V 2V 3V 4S 5S 6S 7P", "7", "no voter: the 3 voters that there are stay; no non-voting standby: the 3 non-voting standbys that there are stay")]
+    [InlineData(
+        "1V 2V 3V 4S 5S 6S 7P", "7",
+        "no voter: the 3 voters that there are stay; no non-voting standby: the 3 non-voting standbys that there are stay")]
     [InlineData("1V 2V 3V 4S 5S 6P 7P", "7", "no voter: the 3 voters that there are stay; no non-voting standby: 6 goes before it by name")]
-    [InlineData("1V 2P", "2", "no voter: 2 members are too few for 3 voters: ask for 2 voters and each is one; no non-voting standby: its primary is alone")]
+    [InlineData(
+        "1V 2P", "2",
+        "no voter: 2 members are too few for 3 voters: ask for 2 voters and each is one; no non-voting standby: its primary is alone")]
     [InlineData("1V 2V 3S-never", "3", "is a non-voting standby already; no voter: is marked no_failover")]
     [InlineData("1V 2V 3P-away", "3", "is suspended by ann@db: a new disk")]
     [InlineData("1V 2V 3P-off", "3", "is offline")]
@@ -101,7 +113,9 @@ public sealed class RolePlannerTests
     [InlineData("1V 2V 3V-off", "1", "is the primary")]
     [InlineData("1V 2V 3V-never 4S", "3", "3 is marked no_failover, so that no commit may wait for it")]
     [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "6", "failure domain 1 has no voter, and another has two")]
-    [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2", "there are 4 voters and 3 are asked for; 3 of them are in failure domain 0; only 2 of 3 requested non-voting standbys")]
+    [InlineData(
+        "1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2",
+        "there are 4 voters and 3 are asked for; 3 of them are in failure domain 0; only 2 of 3 requested non-voting standbys")]
     public void Every_member_has_its_reason(string state, string node, string why) =>
         Assert.Equal(why, RolePlanner.Balance(Roster.Parse(state), Request).Members.Single(m => m.Node == node).Why);
 
@@ -142,8 +156,11 @@ public sealed class RolePlannerTests
             Assert.Equal(Reason.InvalidArgument, Assert.Throws<PgClusterException>(() => RolePlanner.Balance(members, request)).Reason);
         }
 
-        Assert.Equal(Reason.InvalidArgument, Assert.Throws<PgClusterException>(() => RolePlanner.Balance([.. members, new RoleMember { Name = "" }], Request)).Reason);
-        Assert.Equal(Reason.SplitBrain, Assert.Throws<PgClusterException>(() => RolePlanner.Balance([.. members, new RoleMember { Name = "4", IsPrimary = true }], Request)).Reason);
+        Assert.Equal(
+            Reason.InvalidArgument,
+            Assert.Throws<PgClusterException>(() => RolePlanner.Balance([.. members, new RoleMember { Name = "" }], Request)).Reason);
+        Assert.Equal(Reason.SplitBrain, Assert.Throws<PgClusterException>(
+            () => RolePlanner.Balance([.. members, new RoleMember { Name = "4", IsPrimary = true }], Request)).Reason);
         Assert.Equal(Reason.NodeNotFound, Assert.Throws<PgClusterException>(() => RolePlanner.Handover(members, Request, "9")).Reason);
     }
 

@@ -16,7 +16,8 @@ public sealed class RoleProperties
         from barred in Gen.Choose(0, 11)
         select new RoleMember
         {
-            Name = "", Role = role, FailureDomain = domain, Weight = weight, IsOnline = online, NoFailover = barred == 0, Suspended = barred is 1 or 2 ? "suspended" : null, HandsOver = barred == 2,
+            Name = "", Role = role, FailureDomain = domain, Weight = weight, IsOnline = online, NoFailover = barred == 0,
+            Suspended = barred is 1 or 2 ? "suspended" : null, HandsOver = barred == 2,
         };
 
     private static readonly Arbitrary<(RoleMember[] Members, RoleRequest Request)> Clusters = (
@@ -27,7 +28,14 @@ public sealed class RoleProperties
         from standBys in Gen.Choose(0, 5)
         from mode in Gen.Elements(RoleMode.Strict, RoleMode.Relaxed)
         select (
-            members.Select((m, i) => m with { Name = $"pg{i:00}", IsPrimary = i == primary, IsOnline = m.IsOnline || i == primary, Role = i == primary ? MemberRole.Voter : m.Role }).ToArray(),
+            members.Select((m, i) => m with
+            {
+                Name = $"pg{i:00}",
+                IsPrimary = i == primary,
+                IsOnline = m.IsOnline || i == primary,
+                Role = i == primary ? MemberRole.Voter : m.Role
+            })
+                .ToArray(),
             new RoleRequest { Voters = voters, StandBys = standBys, Mode = mode, MaxSteps = 5 * 12 })).ToArbitrary();
 
     [Fact]
@@ -44,7 +52,8 @@ public sealed class RoleProperties
     public void The_primary_is_never_demoted() => Check((members, request) =>
     {
         var primary = members.Single(m => m.IsPrimary).Name;
-        Assert.DoesNotContain(RolePlanner.Balance(members, request).Changes, c => c.Node == primary || c.Kind == RoleChangeKind.MovePrimary);
+        Assert.DoesNotContain(
+            RolePlanner.Balance(members, request).Changes, c => c.Node == primary || c.Kind == RoleChangeKind.MovePrimary);
     });
 
     [Fact]
@@ -57,7 +66,9 @@ public sealed class RoleProperties
         }
 
         var voters = after.Where(Votes).ToArray();
-        var uncovered = after.Where(m => m is { IsOnline: true, NoFailover: false, Suspended: null } && voters.All(v => v.FailureDomain != m.FailureDomain)).ToArray();
+        var uncovered = after.Where(
+            m => m is { IsOnline: true, NoFailover: false, Suspended: null } && voters.All(v => v.FailureDomain != m.FailureDomain))
+            .ToArray();
 
         // Then each voter covers one of its own, and none could be spared for it.
         Assert.True(uncovered.Length == 0 || voters.GroupBy(Domain).All(g => g.Count() == 1));
@@ -84,7 +95,8 @@ public sealed class RoleProperties
                 else
                 {
                     Assert.Equal(voters.Length < request.Voters, change.Degrades);
-                    Assert.True(!change.Degrades || request.Mode == RoleMode.Relaxed || before is { NoFailover: true } or { Suspended: not null });
+                    Assert.True(
+                        !change.Degrades || request.Mode == RoleMode.Relaxed || before is { NoFailover: true } or { Suspended: not null });
                 }
             }
 
@@ -113,10 +125,13 @@ public sealed class RoleProperties
         Assert.Equal(Math.Min(request.Voters, may), voters);
         var others = after.Count(m => m is { IsOnline: true, IsPrimary: false, Suspended: null }) - (voters - 1);
         Assert.DoesNotContain(after, m => m is { HandsOver: true, IsPrimary: false, Role: not MemberRole.Spare });
-        Assert.Equal(Math.Min(request.StandBys, others), after.Count(m => m is { Role: MemberRole.StandBy, IsOnline: true, Suspended: null }));
-        Assert.DoesNotContain(after, m => m is { Role: MemberRole.Voter, IsPrimary: false } and ({ NoFailover: true } or { Suspended: not null }));
+        Assert.Equal(
+            Math.Min(request.StandBys, others), after.Count(m => m is { Role: MemberRole.StandBy, IsOnline: true, Suspended: null }));
+        Assert.DoesNotContain(
+            after, m => m is { Role: MemberRole.Voter, IsPrimary: false } and ({ NoFailover: true } or { Suspended: not null }));
         Assert.True(request.Mode == RoleMode.Strict || after.All(m => m.Role != MemberRole.Voter || m.IsOnline));
-        Assert.Equal(voters < request.Voters, plan.Warnings.Any(w => w.Contains("requested voters: nobody else", StringComparison.Ordinal)));
+        Assert.Equal(
+            voters < request.Voters, plan.Warnings.Any(w => w.Contains("requested voters: nobody else", StringComparison.Ordinal)));
     });
 
     [Fact]
@@ -135,7 +150,8 @@ public sealed class RoleProperties
             Assert.True(primary is { IsOnline: true, After: MemberRole.Voter });
             Assert.All(plan.Members.Where(m => m.Node != node.Name), m => Assert.True(m.After >= m.Before));
             var own = plan.Members.Single(m => m.Node == node.Name);
-            Assert.Equal(own.After != MemberRole.Spare, plan.Warnings.Any(w => w.StartsWith($"{node.Name} stays", StringComparison.Ordinal)));
+            Assert.Equal(
+                own.After != MemberRole.Spare, plan.Warnings.Any(w => w.StartsWith($"{node.Name} stays", StringComparison.Ordinal)));
 
             // The place is taken first, the primary moves then, and only after both the node leaves.
             Assert.Equal(plan.Changes.OrderBy(c => c.Node == node.Name ? 2 : (int)c.Kind), plan.Changes);
@@ -166,7 +182,8 @@ public sealed class RoleProperties
         return now;
     }
 
-    private static bool Votes(RoleMember member) => member is { Role: MemberRole.Voter, IsOnline: true } && (member.IsPrimary || member is { NoFailover: false, Suspended: null });
+    private static bool Votes(RoleMember member) =>
+        member is { Role: MemberRole.Voter, IsOnline: true } && (member.IsPrimary || member is { NoFailover: false, Suspended: null });
 
     private static string Domain(RoleMember member) => member.FailureDomain.Length == 0 ? member.Name : member.FailureDomain;
 }

@@ -5,7 +5,9 @@ namespace PgCluster.Tests.Unit.Roles;
 public sealed class RoleRecordTests
 {
     private static readonly RoleRecord Record = new(
-        "pg-01", new Dictionary<string, MemberRole> { ["pg-01"] = MemberRole.Voter, ["PG02"] = MemberRole.StandBy, ["pg03"] = MemberRole.Spare }, DateTimeOffset.UnixEpoch);
+        "pg-01",
+        new Dictionary<string, MemberRole> { ["pg-01"] = MemberRole.Voter, ["PG02"] = MemberRole.StandBy, ["pg03"] = MemberRole.Spare },
+        DateTimeOffset.UnixEpoch);
 
     [Fact]
     public void A_record_reads_what_it_writes()

@@ -7,7 +7,8 @@ public sealed class RoleRuleTests
 {
     private static readonly RoleRequest Request = new();
 
-    // What is expected: the role and its candidates, one after the other where calls follow; "none" for nothing, and whatever comes after the last is not looked at.
+    // What is expected: the role and its candidates, one after the other where calls follow; "none" for nothing, and whatever comes after
+    // the last is not looked at.
     [Theory]
     [InlineData("Handover 1", "1V", "none")]
     [InlineData("Handover 1", "1V 2P", "Voter 2")]
@@ -61,7 +62,8 @@ public sealed class RoleRuleTests
     [InlineData(2, 0, "Adjust", "1V-leaving 2V", "none")]
     // Whatever is said of the primary, it votes.
     [InlineData(3, 0, "Adjust", "1V-never-away 2V 3V", "none")]
-    public void Any_numbers_and_members_that_an_administrator_has_spoken_of(int voters, int standBys, string call, string state, string expected) =>
+    public void Any_numbers_and_members_that_an_administrator_has_spoken_of(
+        int voters, int standBys, string call, string state, string expected) =>
         Check(call, state, expected, new RoleRequest { Voters = voters, StandBys = standBys });
 
     [Theory]
@@ -72,7 +74,9 @@ public sealed class RoleRuleTests
     public void Relaxed_an_offline_voter_that_nobody_replaces_is_dropped(string state, string expected)
     {
         Check("Adjust", state, expected, Request with { Mode = RoleMode.Relaxed });
-        Assert.Equal(!state.Contains('S', StringComparison.Ordinal) || state.EndsWith("S-off", StringComparison.Ordinal), RoleRule.Adjust(Roster.Parse(state), Request with { Mode = RoleMode.Relaxed }).Degrades);
+        Assert.Equal(
+            !state.Contains('S', StringComparison.Ordinal) || state.EndsWith("S-off", StringComparison.Ordinal),
+            RoleRule.Adjust(Roster.Parse(state), Request with { Mode = RoleMode.Relaxed }).Degrades);
     }
 
     [Fact]
@@ -94,7 +98,9 @@ public sealed class RoleRuleTests
                 ["Handover", var self] => RoleRule.Handover(members, self),
                 _ => RoleRule.Adjust(members, request),
             };
-            Assert.Equal(step, decision.IsNone ? "none" : string.Create(CultureInfo.InvariantCulture, $"{decision.Role} {string.Join(',', decision.Candidates)}"));
+            Assert.Equal(step, decision.IsNone
+                ? "none"
+                : string.Create(CultureInfo.InvariantCulture, $"{decision.Role} {string.Join(',', decision.Candidates)}"));
             members = [.. members.Select(m => !decision.IsNone && m.Name == decision.Candidates[0] ? m with { Role = decision.Role } : m)];
         }
     }

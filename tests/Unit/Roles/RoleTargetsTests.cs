@@ -21,11 +21,15 @@ public sealed class RoleTargetsTests
     [InlineData(SynchronousMode.Performance, 2, 3, 1, 2, RoleMode.Relaxed)]
     [InlineData(SynchronousMode.Availability, 1, 3, 1, 2, RoleMode.Strict)]
     [InlineData(SynchronousMode.Availability, 2, 1, 1, 2, RoleMode.Relaxed)]
-    public void What_is_asked_for_follows_the_mode_and_the_number_of_nodes(SynchronousMode mode, int nodes, int configured, int voters, int standBys, RoleMode roleMode) =>
-        Assert.Equal(new RoleRequest { Voters = voters, StandBys = standBys, Mode = roleMode, MaxSteps = 7 }, RoleTargets.Of(Config(mode, nodes, configured), 7));
+    public void What_is_asked_for_follows_the_mode_and_the_number_of_nodes(
+        SynchronousMode mode, int nodes, int configured, int voters, int standBys, RoleMode roleMode) =>
+        Assert.Equal(
+            new RoleRequest { Voters = voters, StandBys = standBys, Mode = roleMode, MaxSteps = 7 },
+            RoleTargets.Of(Config(mode, nodes, configured), 7));
 
     [Fact]
-    public void Nothing_is_asked_for_while_the_list_is_the_operators() => Assert.Null(RoleTargets.Of(Config(SynchronousMode.Manual, 5, 3), 7));
+    public void Nothing_is_asked_for_while_the_list_is_the_operators() =>
+        Assert.Null(RoleTargets.Of(Config(SynchronousMode.Manual, 5, 3), 7));
 
     [Theory]
     [InlineData(SynchronousMode.Availability, "1V 2V")]
@@ -43,6 +47,16 @@ public sealed class RoleTargetsTests
         Name = "c",
         Synchronous = new SynchronousConfig { Mode = mode },
         Roles = new RolesConfig { Voters = voters, Standbys = 2 },
-        Nodes = [.. Enumerable.Range(1, nodes).Select(i => new NodeConfig { Name = $"pg0{i}", Host = "h", Port = i, Agent = new HostPort("h", 100 + i), Http = new HostPort("h", 200 + i) })],
+        Nodes =
+        [
+            .. Enumerable.Range(1, nodes).Select(i => new NodeConfig
+            {
+                Name = $"pg0{i}",
+                Host = "h",
+                Port = i,
+                Agent = new HostPort("h", 100 + i),
+                Http = new HostPort("h", 200 + i)
+            })
+        ],
     };
 }

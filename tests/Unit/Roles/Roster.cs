@@ -7,14 +7,16 @@ namespace PgCluster.Tests.Unit.Roles;
 internal static partial class Roster
 {
     /// <summary>
-    /// Members separated by blanks: id, role (V, S or P), -off when offline, -never when marked no_failover, -away when suspended, -leaving when it hands over as well, (failure domain, rank) with the domain 0 when not given. As in the table a
-    /// lower rank goes first, so that it is the weight with its sign turned round. Member 1 is the primary.
+    /// Members separated by blanks: id, role (V, S or P), -off when offline, -never when marked no_failover, -away when suspended, -leaving
+    /// when it hands over as well, (failure domain, rank) with the domain 0 when not given. As in the table a lower rank goes first, so
+    /// that it is the weight with its sign turned round. Member 1 is the primary.
     /// </summary>
     public static RoleMember[] Parse(string text) => [.. text.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(Member)];
 
     public static string Shown(IEnumerable<RoleMember> members) => string.Join(' ', members.Select(m => string.Create(
         CultureInfo.InvariantCulture,
-        $"{m.Name}{Letter(m.Role)}{(m.IsOnline ? "" : "-off")}{(m.NoFailover ? "-never" : "")}{(m.HandsOver ? "-leaving" : m.Suspended is null ? "" : "-away")}({m.FailureDomain},{-m.Weight})")));
+        $"{m.Name}{Letter(m.Role)}{(m.IsOnline ? "" : "-off")}{(m.NoFailover ? "-never" : "")}"
+            + $"{(m.HandsOver ? "-leaving" : m.Suspended is null ? "" : "-away")}({m.FailureDomain},{-m.Weight})")));
 
     public static char Letter(MemberRole role) => role switch
     {
@@ -41,6 +43,9 @@ internal static partial class Roster
         };
     }
 
-    [GeneratedRegex(@"^(?<id>\d+)(?<role>[VSP])(?<off>-off)?(?<never>-never)?(?<away>-away)?" + @"(?<leaving>-leaving)?(\((?<domain>\w*)(,(?<rank>\d+))?\))?$", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(
+        @"^(?<id>\d+)(?<role>[VSP])(?<off>-off)?(?<never>-never)?(?<away>-away)?"
+            + @"(?<leaving>-leaving)?(\((?<domain>\w*)(,(?<rank>\d+))?\))?$",
+        RegexOptions.ExplicitCapture)]
     private static partial Regex Form();
 }

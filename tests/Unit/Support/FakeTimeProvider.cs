@@ -1,8 +1,8 @@
 namespace PgCluster.Tests.Unit.Support;
 
 /// <summary>
-/// A clock that stands still until it is advanced. Timers fire on the advancing thread, in the order they are due, each with the clock at its own
-/// moment. <see cref="WhenTimerAsync"/> tells a test that the code has come to its wait, so that no test has to guess.
+/// A clock that stands still until it is advanced. Timers fire on the advancing thread, in the order they are due, each with the clock at
+/// its own moment. <see cref="WhenTimerAsync"/> tells a test that the code has come to its wait, so that no test has to guess.
 /// </summary>
 public sealed class FakeTimeProvider : TimeProvider
 {
@@ -106,7 +106,8 @@ public sealed class FakeTimeProvider : TimeProvider
     {
         lock (_sync)
         {
-            var next = _armed.Where(timer => timer.DueAt <= target).OrderBy(timer => timer.DueAt).ThenBy(timer => timer.Order).FirstOrDefault();
+            var next = _armed.Where(timer => timer.DueAt <= target).OrderBy(timer => timer.DueAt).ThenBy(timer => timer.Order)
+                .FirstOrDefault();
             var moment = next is null ? target : next.DueAt > _elapsed ? next.DueAt : _elapsed;
             if (moment > _elapsed)
             {

@@ -4,7 +4,10 @@ using System.Text;
 
 namespace PgCluster.Tests.Unit.Support;
 
-/// <summary>Tries a parser with inputs made from a seed: the same few in the quick run, new ones for ten minutes (or FUZZ_SECONDS) in a soak. A failure names its seed.</summary>
+/// <summary>
+/// Tries a parser with inputs made from a seed: the same few in the quick run, new ones for ten minutes (or FUZZ_SECONDS) in a soak. A
+/// failure names its seed.
+/// </summary>
 public abstract class ParserProperties
 {
     private const string Characters = "ab01 \t:\\'\"=@/?&%#*,;{}[].-+é€";
@@ -63,7 +66,8 @@ public abstract class ParserProperties
     private async Task RunAsync(int seed)
     {
         var token = TestContext.Current.CancellationToken;
-        var error = await Record.ExceptionAsync(() => Task.Run(() => TryAsync(new Random(seed)), token).WaitAsync(TimeSpan.FromMinutes(2), token));
+        var error = await Record.ExceptionAsync(
+            () => Task.Run(() => TryAsync(new Random(seed)), token).WaitAsync(TimeSpan.FromMinutes(2), token));
         Assert.True(error is null, $"seed {seed}: {error}");
     }
 }

@@ -12,5 +12,6 @@ internal static class SeededProperties
     private static readonly ulong Seed = ulong.TryParse(Environment.GetEnvironmentVariable("PROPERTY_SEED"), out var seed) ? seed : 1;
 
     public static void Verify(this Property property, int cases = 100, int largestSize = 100) =>
-        property.Check(Config.QuickThrowOnFailure.WithReplay(Seed, Increment).WithMaxTest(cases).WithEndSize(largestSize).WithQuietOnSuccess(true));
+        property.Check(
+            Config.QuickThrowOnFailure.WithReplay(Seed, Increment).WithMaxTest(cases).WithEndSize(largestSize).WithQuietOnSuccess(true));
 }

@@ -12,9 +12,11 @@ public sealed class ConnectionTagTests
 
         Assert.Equal("GoAlert v0.31.0 SWO:A:AAAAAAAAAAAAAAAAAAAAAA", tag.Format("GoAlert"));
         Assert.Equal(
-            "GoAlert v0.31.0 SWO:A:EREREREREREREREREREREQ", (tag with { Id = Guid.Parse("11111111-1111-1111-1111-111111111111") }).Format("GoAlert"));
+            "GoAlert v0.31.0 SWO:A:EREREREREREREREREREREQ",
+            (tag with { Id = Guid.Parse("11111111-1111-1111-1111-111111111111") }).Format("GoAlert"));
         Assert.Contains(
-            "the type '0' is not a letter from A to D", Assert.Throws<PgClusterException>(() => (tag with { Type = '0' }).Format()).Message, StringComparison.Ordinal);
+            "the type '0' is not a letter from A to D", Assert.Throws<PgClusterException>(() => (tag with { Type = '0' }).Format()).Message,
+            StringComparison.Ordinal);
     }
 
     [Theory]

@@ -33,10 +33,12 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public Task<string> BringSchemaAsync(CancellationToken cancellationToken) => NoteAsync("schema");
 
-    public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) => run(cancellationToken);
+    public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
+        run(cancellationToken);
 
     public Task<string> WatchLocksAsync(
-        Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken) => work(cancellationToken);
+        Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken) =>
+        work(cancellationToken);
 
     public Task<string> CompareAsync(CancellationToken cancellationToken) => NoteAsync("compare");
 
@@ -58,7 +60,8 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public Task<string> FinishSchemaAsync(CancellationToken cancellationToken) => NoteAsync("indexes");
 
-    public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) => NoteAsync("verify");
+    public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
+        NoteAsync("verify");
 
     public Task<string> FenceAsync(CancellationToken cancellationToken) => NoteAsync("fence");
 

@@ -57,6 +57,7 @@ internal static class Messages
         Assert.Equal(state, view.State);
         return view;
 
-        void Send(SwitchoverMessageType type, Guid from) => view = SwitchoverStateMachine.Apply(view, Message(type, view.Current, from), Other).View;
+        void Send(SwitchoverMessageType type, Guid from) =>
+            view = SwitchoverStateMachine.Apply(view, Message(type, view.Current, from), Other).View;
     }
 }

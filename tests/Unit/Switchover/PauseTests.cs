@@ -75,7 +75,8 @@ public sealed class PauseTests
         var lifecycle = await ReadyAsync(part);
         part.Pause.SetException(new InvalidOperationException("busy"));
 
-        Assert.Contains("busy", (await Assert.ThrowsAsync<PgClusterException>(() => lifecycle.PauseAsync(Token))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "busy", (await Assert.ThrowsAsync<PgClusterException>(() => lifecycle.PauseAsync(Token))).Message, StringComparison.Ordinal);
 
         Assert.Equal(LifecycleState.Ready, lifecycle.State);
         Assert.True(part.Resumed.Task.IsCompleted);

@@ -35,14 +35,16 @@ public sealed class PoolerRouteTests : IAsyncDisposable
         _lock.CreateRevision.Returns(3);
         _lock.Lost.Returns(_lost.Token);
         _peers.Pooler("app", Arg.Any<string>()).Returns(_keeper);
-        _keeper.GetAsync(default).ReturnsForAnyArgs(new PoolerInfo { Cluster = "test", Name = "app", Host = "127.0.0.1", Port = 6432, State = PoolerState.Active });
+        _keeper.GetAsync(default).ReturnsForAnyArgs(
+            new PoolerInfo { Cluster = "test", Name = "app", Host = "127.0.0.1", Port = 6432, State = PoolerState.Active });
         _store.AcquireLockAsync(default!, default!, default, default, default).ReturnsForAnyArgs(_lock);
         _store.ListAsync(StoreKeys.Members, Arg.Any<CancellationToken>()).Returns(new StoreRange([], 9));
         _store.ListAsync(StoreKeys.Poolers, Arg.Any<CancellationToken>()).Returns(new StoreRange([], 9));
         _store.ListAsync(StoreKeys.Proxies, Arg.Any<CancellationToken>()).Returns(_ => new StoreRange(
             [
                 new StoreEntry(
-                    "/proxies/app", new ProxyReport("app", 9, "10.0.0.1", null, "1.0", Redirect.FromJson(_redirect)?.RunId, _objection).ToJson(), 1, 1, 1),
+                    "/proxies/app",
+                    new ProxyReport("app", 9, "10.0.0.1", null, "1.0", Redirect.FromJson(_redirect)?.RunId, _objection).ToJson(), 1, 1, 1),
             ],
             9));
         _store.GetAsync(StoreKeys.Redirect, Arg.Any<CancellationToken>()).Returns(
@@ -224,5 +226,6 @@ public sealed class PoolerRouteTests : IAsyncDisposable
         Assert.Equal(Reason.InvalidArgument, error.Reason);
     }
 
-    private PoolerRoute Open(bool back = false, Redirect? redirect = null) => new(_store, _peers, _config, _time, redirect ?? Wanted, "ann@db", back);
+    private PoolerRoute Open(bool back = false, Redirect? redirect = null) =>
+        new(_store, _peers, _config, _time, redirect ?? Wanted, "ann@db", back);
 }

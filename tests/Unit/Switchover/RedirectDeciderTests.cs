@@ -33,10 +33,13 @@ public sealed class RedirectDeciderTests
     [InlineData("idle@own")]
     [InlineData("use_next_db@own")]
     [InlineData("-")]
-    public void One_in_force_is_left_alone(string pointer) => Assert.Equal(RedirectAction.None, Decide(RedirectState.Active, pointer, 3600));
+    public void One_in_force_is_left_alone(string pointer) =>
+        Assert.Equal(RedirectAction.None, Decide(RedirectState.Active, pointer, 3600));
 
     private static RedirectAction Decide(RedirectState state, string pointer, int unattended) => RedirectDecider.Decide(
         new Redirect(Run, state, "db.new", 5432, "orders", "orders"),
-        pointer.Split('@') is [var word, var run] ? new SourcePointer(word, run switch { "own" => Run, "other" => Guid.Empty, _ => null }) : null,
+        pointer.Split('@') is [var word, var run]
+            ? new SourcePointer(word, run switch { "own" => Run, "other" => Guid.Empty, _ => null })
+            : null,
         TimeSpan.FromSeconds(unattended), TimeSpan.FromSeconds(25));
 }

@@ -83,7 +83,8 @@ public sealed class RedirectSettlerTests
     [Fact]
     public async Task A_pointer_that_cannot_be_read_changes_nothing_and_stops_nobody()
     {
-        _server.Queries.ReadPointerAsync("orders", Arg.Any<CancellationToken>()).ThrowsAsync(new PgClusterException(Reason.PostgresUnavailable, "no answer"));
+        _server.Queries.ReadPointerAsync("orders", Arg.Any<CancellationToken>())
+            .ThrowsAsync(new PgClusterException(Reason.PostgresUnavailable, "no answer"));
         await _settler.ReconcileAsync(locked: false, Token);
         _time.Advance(Patience);
 

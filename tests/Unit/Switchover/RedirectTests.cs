@@ -22,7 +22,8 @@ public sealed class RedirectTests
     [Fact]
     public void Json_is_read_back_as_it_was_written()
     {
-        var redirect = new Redirect(Guid.Parse("11111111-2222-3333-4444-555555555555"), RedirectState.Active, "db.new", 5433, "orders2", "orders");
+        var redirect = new Redirect(
+            Guid.Parse("11111111-2222-3333-4444-555555555555"), RedirectState.Active, "db.new", 5433, "orders2", "orders");
 
         Assert.Equal(
             """{"run_id":"11111111-2222-3333-4444-555555555555","state":"Active","host":"db.new","port":5433,"""

@@ -21,12 +21,14 @@ public sealed class SchemaComparisonTests
     [
         ("table", true, Whole with { Tables = [Whole.Tables[1]], Uniques = [], Checks = [], ForeignKeys = [] }),
         ("partitioned table", true, Whole with { Parents = [] }),
-        ("partition", true, Whole with { Tables = [Whole.Tables[0], Whole.Tables[1] with { PartitionBound = "public.p FOR VALUES IN (2)" }] }),
+        ("partition", true,
+            Whole with { Tables = [Whole.Tables[0], Whole.Tables[1] with { PartitionBound = "public.p FOR VALUES IN (2)" }] }),
         ("persistence", true, Table(t => t with { Unlogged = true })),
         ("column", true, Table(t => t with { Columns = [t.Columns[0]] })),
         ("column", false, Table(t => t with { Columns = [.. t.Columns, Facts.Column("x")] })),
         ("column", false, Table(t => t with { Columns = [.. t.Columns, Facts.Column("x") with { NotNull = true, Default = "0" }] })),
-        ("NOT NULL column without a default", true, Table(t => t with { Columns = [.. t.Columns, Facts.Column("x") with { NotNull = true }] })),
+        ("NOT NULL column without a default", true,
+            Table(t => t with { Columns = [.. t.Columns, Facts.Column("x") with { NotNull = true }] })),
         ("type", true, With(c => c with { Type = "integer" })),
         ("nullability", true, With(c => c with { NotNull = true })),
         ("content", true, With(c => c with { Generated = true })),
@@ -101,7 +103,8 @@ public sealed class SchemaComparisonTests
     public void SW_Schema_what_the_target_takes_in_addition_refuses_nothing()
     {
         var strict = Whole with { Tables = [Facts.Table("t", Column with { NotNull = true }), Whole.Tables[1]] };
-        Assert.Equal(("nullability", false), Assert.Single(SchemaComparison.Compare(strict, Whole)) is var d ? (d.What, d.Refuses) : default);
+        Assert.Equal(
+            ("nullability", false), Assert.Single(SchemaComparison.Compare(strict, Whole)) is var d ? (d.What, d.Refuses) : default);
     }
 
     private static SwitchoverCatalog Table(Func<SwitchoverTable, SwitchoverTable> change) =>

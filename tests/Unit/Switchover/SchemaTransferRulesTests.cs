@@ -10,7 +10,8 @@ public sealed class SchemaTransferRulesTests
     [InlineData("pg_dump (PostgreSQL) 18beta1", 18)]
     [InlineData("pg_dump (PostgreSQL) 17.5\n", 17)]
     [InlineData("command not found", null)]
-    public void The_major_version_is_read_from_what_pg_dump_says(string said, int? major) => Assert.Equal(major, SchemaTool.ReadMajor(said));
+    public void The_major_version_is_read_from_what_pg_dump_says(string said, int? major) =>
+        Assert.Equal(major, SchemaTool.ReadMajor(said));
 
     [Theory]
     [InlineData("table public.\"A b\"", "DROP TABLE IF EXISTS public.\"A b\" CASCADE")]
@@ -20,7 +21,8 @@ public sealed class SchemaTransferRulesTests
     [InlineData("foreign-data wrapper w", "DROP FOREIGN DATA WRAPPER IF EXISTS w CASCADE")]
     [InlineData("cast (public.a AS text)", "DROP CAST IF EXISTS (public.a AS text) CASCADE")]
     [InlineData("function public.f(integer)", "DROP FUNCTION IF EXISTS public.f(integer) CASCADE")]
-    public void Objects_are_dropped_as_what_they_are(string name, string statement) => Assert.Equal(statement, SchemaTransfer.DropStatement(name));
+    public void Objects_are_dropped_as_what_they_are(string name, string statement) =>
+        Assert.Equal(statement, SchemaTransfer.DropStatement(name));
 
     [Fact]
     public void A_line_of_the_archive_is_read_and_a_comment_is_not()
@@ -50,5 +52,6 @@ public sealed class SchemaTransferRulesTests
     [InlineData(new[] { 18 }, 14, 16, 18, false)]
     [InlineData(new[] { 16, 17 }, 17, 16, 16, false)]
     public void The_client_programs_fit_both_servers(int[] installed, int source, int target, int chosen, bool works) => Assert.Equal(
-        (chosen, works), (SchemaToolRule.Choose(installed, source, target), SchemaToolRule.Check(chosen, source, target).Status == CheckStatus.Passed));
+        (chosen, works),
+        (SchemaToolRule.Choose(installed, source, target), SchemaToolRule.Check(chosen, source, target).Status == CheckStatus.Passed));
 }

@@ -53,7 +53,8 @@ public sealed class StatusTests
     public void Connections_have_to_be_where_they_belong(string connections, string? expected)
     {
         var list = connections.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(text => text.Split(':')).Select(parts =>
-            new SwitchoverConnectionCount { Name = "x", Version = parts[0], Type = parts[1], IsNext = parts.Length > 2, Count = 1 }).ToList();
+            new SwitchoverConnectionCount { Name = "x", Version = parts[0], Type = parts[1], IsNext = parts.Length > 2, Count = 1 })
+            .ToList();
 
         Assert.Equal(expected, NodeValidation.CheckConnections(list));
     }
@@ -71,7 +72,8 @@ public sealed class StatusTests
         };
         ObservedConnection[] connections =
         [
-            new(Name(2, 'D'), true, 1), new("psql", false, 2), new(Name(1, 'B'), false, 4), new(Name(1, 'A'), false, 1), new(Name(2, 'A'), false, 1),
+            new(Name(2, 'D'), true, 1), new("psql", false, 2), new(Name(1, 'B'), false, 4), new(Name(1, 'A'), false, 1),
+            new(Name(2, 'A'), false, 1),
         ];
 
         var nodes = StatusAggregator.Aggregate(view, connections, Current, Next, Now);
@@ -90,5 +92,6 @@ public sealed class StatusTests
 
     private static string Name(int node, char type) => new ConnectionTag { Version = "1.0.0", Type = type, Id = Node(node) }.Format();
 
-    private static SwitchoverNodeData Data(Guid current, Guid next) => new() { CanExec = true, CurrentDbId = current, NextDbId = next, StartedAt = Now };
+    private static SwitchoverNodeData Data(Guid current, Guid next) =>
+        new() { CanExec = true, CurrentDbId = current, NextDbId = next, StartedAt = Now };
 }

@@ -20,7 +20,8 @@ public sealed class SwitchoverMessageTextTests
         Assert.Contains($"\"type\":\"{name}\"", json, StringComparison.Ordinal);
         Assert.Equal(message, SwitchoverMessageText.Read(12, at, json));
         Assert.Equal(
-            new SwitchoverLogEntry { Id = 12, At = at, Node = Leader, Type = name, AckId = Id(7), Data = message.Data! }, message.ToEntry());
+            new SwitchoverLogEntry { Id = 12, At = at, Node = Leader, Type = name, AckId = Id(7), Data = message.Data! },
+            message.ToEntry());
     }
 
     [Theory]
@@ -30,7 +31,8 @@ public sealed class SwitchoverMessageTextTests
     [InlineData("3")]
     [InlineData("{}")]
     [InlineData("""{"id": 3, "node": "x", "type": "reset", "ack_id": null}""")]
-    [InlineData("""{"id":"00000000-0000-0000-0000-000000000001","node":"00000000-0000-0000-0000-000000000001","type":"dance","ack_id":"00000000-0000-0000-0000-000000000000"}""")]
+    [InlineData(
+        """{"id":"00000000-0000-0000-0000-000000000001","node":"00000000-0000-0000-0000-000000000001","type":"dance","ack_id":"00000000-0000-0000-0000-000000000000"}""")]
     public void What_is_no_message_is_invalid_and_cancels(string json)
     {
         var message = SwitchoverMessageText.Read(3, default, json);

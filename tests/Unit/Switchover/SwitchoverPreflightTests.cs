@@ -22,8 +22,10 @@ public sealed class SwitchoverPreflightTests
         ("TargetUri", CheckStatus.Failed, Target(s => s with { Problem = DatabaseProblem.Uri, ProblemText = "bad" }), Facts.Options),
         ("SourceUri", CheckStatus.Failed, Source(s => s with { UriForOtherProblem = "bad" }), Facts.Options),
         ("TargetUri", CheckStatus.Failed, Target(s => s with { UriForOtherProblem = "bad" }), Facts.Options),
-        ("SourceReachable", CheckStatus.Failed, Source(s => s with { Problem = DatabaseProblem.Unreachable, ProblemText = "refused" }), Facts.Options),
-        ("TargetReachable", CheckStatus.Failed, Target(s => s with { Problem = DatabaseProblem.Denied, ProblemText = "no password" }), Facts.Options),
+        ("SourceReachable", CheckStatus.Failed, Source(s => s with { Problem = DatabaseProblem.Unreachable, ProblemText = "refused" }),
+            Facts.Options),
+        ("TargetReachable", CheckStatus.Failed, Target(s => s with { Problem = DatabaseProblem.Denied, ProblemText = "no password" }),
+            Facts.Options),
         ("SameDatabase", CheckStatus.Failed, Facts.Good with { SameDatabase = true }, Facts.Options),
         ("SourceDirect", CheckStatus.Failed, Source(s => s with { BackendChanges = true, Relayed = true }), Facts.Options),
         ("TargetDirect", CheckStatus.Warning, Target(s => s with { Relayed = true }), Facts.Options),
@@ -48,22 +50,31 @@ public sealed class SwitchoverPreflightTests
         ("LogicalTarget", CheckStatus.Failed, Target(s => s with { VersionNumber = 160001, Superuser = false }), Logical),
         ("LogicalWayBackTarget", CheckStatus.Failed, Target(s => s with { WalLevel = "replica" }), Logical),
         ("LogicalWayBackSource", CheckStatus.Failed, Source(s => s with { MaxWorkers = 0 }), Logical),
-        ("LogicalUnlogged", CheckStatus.Failed, Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { Unlogged = true }) }), Logical),
+        ("LogicalUnlogged", CheckStatus.Failed, Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { Unlogged = true }) }),
+            Logical),
         ("LogicalKeys", CheckStatus.Warning, Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { Key = [] }) }), Logical),
-        ("LogicalKeys", CheckStatus.Warning, Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { ReplicaIdentity = 'n' }) }), Logical),
-        ("LogicalOwnership", CheckStatus.Failed, Source(s => s with { Superuser = false, Replication = true, NotOwned = ["public.t"] }), Logical),
+        ("LogicalKeys", CheckStatus.Warning,
+            Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { ReplicaIdentity = 'n' }) }), Logical),
+        ("LogicalOwnership", CheckStatus.Failed, Source(s => s with { Superuser = false, Replication = true, NotOwned = ["public.t"] }),
+            Logical),
         ("LogicalWayBackOwnership", CheckStatus.Failed, Target(s => s with { Superuser = false, NotOwned = ["public.t"] }), Logical),
         ("LogicalTarget", CheckStatus.Failed, Target(s => s with { UsedApplyWorkers = 4 }), Logical),
         ("LogicalGenerated", CheckStatus.Failed,
-            Both(s => s with { Catalog = Facts.Catalog(Facts.Table("t", Facts.Column("g") with { Generated = true }) with { ReplicaIdentity = 'f' }) },
+            Both(s => s with
+            {
+                Catalog = Facts.Catalog(Facts.Table("t", Facts.Column("g") with { Generated = true }) with { ReplicaIdentity = 'f' })
+            },
                 t => t with { VersionNumber = 180001 }), Logical),
         ("LogicalSlotLimits", CheckStatus.Warning, Target(s => s with { SlotLimits = ["max_slot_wal_keep_size = 1GB"] }), Logical),
-        ("DatabaseSettings", CheckStatus.Warning, Source(s => s with { Settings = [new("timezone", "ALTER DATABASE", "SET timezone = 'UTC'")] }), Facts.Options),
-        ("DatabaseSettings", CheckStatus.Warning, Source(s => s with { Settings = [new("timezone of role app on the whole server", "", "SET timezone = 'UTC'")] }), Schema),
+        ("DatabaseSettings", CheckStatus.Warning,
+            Source(s => s with { Settings = [new("timezone", "ALTER DATABASE", "SET timezone = 'UTC'")] }), Facts.Options),
+        ("DatabaseSettings", CheckStatus.Warning,
+            Source(s => s with { Settings = [new("timezone of role app on the whole server", "", "SET timezone = 'UTC'")] }), Schema),
         ("Locks", CheckStatus.Failed, Source(s => s with { MaxLocks = 0 }), Facts.Options),
         ("Locks", CheckStatus.Warning, Target(s => s with { MaxLocks = 3 }), Facts.Options),
         ("SchemaTool", CheckStatus.Failed, Facts.Good with { DumpMajor = 17 }, Schema),
-        ("ChangelogKeys", CheckStatus.Failed, Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { Key = [] }) }), Changelog),
+        ("ChangelogKeys", CheckStatus.Failed, Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { Key = [] }) }),
+            Changelog),
         ("ChangelogSource", CheckStatus.Failed, Source(s => s with { Superuser = false, NoTrigger = ["public.t"] }), Changelog),
         ("ChangelogSource", CheckStatus.Failed, Source(s => s with { CanCreate = false }), Changelog),
         ("ChangelogTarget", CheckStatus.Failed, Target(s => s with { CanSetReplicationRole = false }), Changelog),
@@ -77,32 +88,41 @@ public sealed class SwitchoverPreflightTests
         ("TargetRights", CheckStatus.Failed, Target(s => s with { CanCreate = false }), Schema),
         ("Encoding", CheckStatus.Failed, Target(s => s with { Encoding = "LATIN1" }), Facts.Options),
         ("Collation", CheckStatus.Warning, Target(s => s with { Locale = "de_de.utf8" }), Facts.Options),
-        ("Collation", CheckStatus.Warning, Both(s => s with { CollationVersion = "2.31" }, t => t with { CollationVersion = "2.36" }), Facts.Options),
+        ("Collation", CheckStatus.Warning, Both(s => s with { CollationVersion = "2.31" }, t => t with { CollationVersion = "2.36" }),
+            Facts.Options),
         ("Extensions", CheckStatus.Failed, Source(s => s with { Extensions = Pairs("hstore", "1.8") }), Facts.Options),
         ("Extensions", CheckStatus.Failed,
-            Both(s => s with { Extensions = Pairs("hstore", "1.8") }, t => t with { AvailableExtensions = Pairs("hstore", "1.8") }), Facts.Options),
+            Both(s => s with { Extensions = Pairs("hstore", "1.8") }, t => t with { AvailableExtensions = Pairs("hstore", "1.8") }),
+            Facts.Options),
         ("Extensions", CheckStatus.Warning,
-            Both(s => s with { Extensions = Pairs("postgis", "3.10") }, t => t with { Extensions = Pairs("postgis", "3.9") }), Facts.Options),
+            Both(s => s with { Extensions = Pairs("postgis", "3.10") }, t => t with { Extensions = Pairs("postgis", "3.9") }),
+            Facts.Options),
         ("Roles", CheckStatus.Warning, Source(s => s with { UsedRoles = ["gone"] }), Facts.Options),
         ("Roles", CheckStatus.Failed, Source(s => s with { UsedRoles = ["gone"] }), Schema),
         ("SchemaTool", CheckStatus.Failed, Facts.Good with { DumpMajor = null }, Schema),
         ("SchemaTool", CheckStatus.Failed, Facts.Good with { DumpMajor = 14 }, Schema),
         ("TargetSchema", CheckStatus.Failed, Facts.Good, Schema),
         ("Schema", CheckStatus.Failed, Target(s => s with { Catalog = new([], []) }), Facts.Options),
-        ("Schema", CheckStatus.Warning, Target(s => s with { Catalog = Facts.Catalog(Facts.Table("t", Facts.Column("extra"))) }), Facts.Options),
+        ("Schema", CheckStatus.Warning, Target(s => s with { Catalog = Facts.Catalog(Facts.Table("t", Facts.Column("extra"))) }),
+            Facts.Options),
         ("TargetEmpty", CheckStatus.Failed, Target(s => s with { NotEmpty = ["public.t"] }), Facts.Options),
         ("TargetEmpty", CheckStatus.Warning, Target(s => s with { NotEmpty = ["public.t"] }), Facts.Options with { TruncateTarget = true }),
         ("LargeObjects", CheckStatus.Failed, Source(s => s with { LargeObjects = 3, Superuser = false }), Facts.Options),
         ("LargeObjects", CheckStatus.Failed, Source(s => s with { LargeObjects = 3 }), Facts.Options with { Schemas = ["public"] }),
-        ("LargeObjects", CheckStatus.Warning, Source(s => s with { LargeObjects = 3, Superuser = false }), Accepting(SwitchoverRisk.LargeObjects)),
+        ("LargeObjects", CheckStatus.Warning, Source(s => s with { LargeObjects = 3, Superuser = false }),
+            Accepting(SwitchoverRisk.LargeObjects)),
         ("Subscriptions", CheckStatus.Warning, Source(s => s with { Subscriptions = ["feed"] }), Facts.Options),
-        ("Subscriptions", CheckStatus.Failed, Source(s => s with { ForeignSubscriptions = ["feed"] }), Accepting(SwitchoverRisk.LargeObjects)),
-        ("Subscriptions", CheckStatus.Warning, Source(s => s with { ForeignSubscriptions = ["feed"] }), Accepting(SwitchoverRisk.Subscriptions)),
+        ("Subscriptions", CheckStatus.Failed, Source(s => s with { ForeignSubscriptions = ["feed"] }),
+            Accepting(SwitchoverRisk.LargeObjects)),
+        ("Subscriptions", CheckStatus.Warning, Source(s => s with { ForeignSubscriptions = ["feed"] }),
+            Accepting(SwitchoverRisk.Subscriptions)),
         ("AllTablePublications", CheckStatus.Warning, Source(s => s with { AllTablePublications = ["all"] }), Facts.Options),
-        ("AllTablePublications", CheckStatus.Failed, Target(s => s with { AllTablePublications = ["all"], HasSubscribers = true }), Facts.Options),
+        ("AllTablePublications", CheckStatus.Failed, Target(s => s with { AllTablePublications = ["all"], HasSubscribers = true }),
+            Facts.Options),
         ("AllTablePublications", CheckStatus.Warning, Source(s => s with { AllTablePublications = ["all"], HasSubscribers = true }),
             Accepting(SwitchoverRisk.AllTablePublications)),
-        ("ExcludedTables", CheckStatus.Failed, Source(s => s with { UnmatchedExclusions = ["audit"], Excluded = ["public.log"] }), Facts.Options),
+        ("ExcludedTables", CheckStatus.Failed, Source(s => s with { UnmatchedExclusions = ["audit"], Excluded = ["public.log"] }),
+            Facts.Options),
         ("ExcludedTables", CheckStatus.Warning, Source(s => s with { Excluded = ["public.log"] }), Facts.Options),
         ("TargetRowSecurity", CheckStatus.Failed, Source(s => s with { ForcedRowSecurity = ["public.t"] }), Facts.Options),
         ("Vacuum", CheckStatus.Warning, Source(s => s with { WraparoundVacuums = ["public.t"] }), Facts.Options),
@@ -115,13 +135,16 @@ public sealed class SwitchoverPreflightTests
         ("Passwords", CheckStatus.Warning, new(
             Facts.Good.Source with { Logins = new Dictionary<string, string> { ["till"] = "1" } },
             Facts.Good.Target with { Logins = new Dictionary<string, string> { ["till"] = "2" } }), Facts.Options),
-        ("TargetTriggers", CheckStatus.Failed, Target(s => s with { ReplicaTriggers = ["public.t.always"], NotOwned = ["public.t"] }), Facts.Options),
-        ("SourceTriggers", CheckStatus.Failed, Source(s => s with { ReplicaTriggers = ["public.t.always"], NotOwned = ["public.t"] }), Schema),
+        ("TargetTriggers", CheckStatus.Failed, Target(s => s with { ReplicaTriggers = ["public.t.always"], NotOwned = ["public.t"] }),
+            Facts.Options),
+        ("SourceTriggers", CheckStatus.Failed, Source(s => s with { ReplicaTriggers = ["public.t.always"], NotOwned = ["public.t"] }),
+            Schema),
         ("Tablespaces", CheckStatus.Warning, Source(s => s with { Tablespaces = ["fast"] }), Schema),
         ("Publications", CheckStatus.Warning, Source(s => s with { Publications = ["publication p"] }), Facts.Options),
         ("ForeignKeysOut", CheckStatus.Failed, Keys(Facts.Key("t", "left_out")), Facts.Options),
         ("ForeignKeysIn", CheckStatus.Warning, Keys(Facts.Key("left_out", "t")), Facts.Options),
-        ("LongestTransaction", CheckStatus.Warning, Source(s => s with { LongestTransaction = new("4711", "other", "batch", 3600) }), Facts.Options),
+        ("LongestTransaction", CheckStatus.Warning, Source(s => s with { LongestTransaction = new("4711", "other", "batch", 3600) }),
+            Facts.Options),
         ("LongestTransaction", CheckStatus.Warning, Source(s => s with { HiddenSessions = 2 }), Facts.Options),
         ("PreparedTransactions", CheckStatus.Failed, Source(s => s with { Prepared = [new("gid", "x", "app", 10)] }), Facts.Options),
         ("Gate", CheckStatus.Failed, Source(s => s with { Sessions = [new(Tagged, "app", 1), new("psql", "dba", 2)] }),
@@ -166,7 +189,9 @@ public sealed class SwitchoverPreflightTests
         {
             var assessment = SwitchoverPreflight.Assess(Source(s => s with { Sessions = [new(Tagged, "app", 3)] }), options);
             Assert.True(assessment.Ready, string.Join('\n', assessment.Checks.Where(c => c.Status == CheckStatus.Failed)));
-            Assert.All(assessment.Checks.Where(c => c.Status != CheckStatus.Passed), c => Assert.Contains(c.Name, new[] { "DiskSpace", "LogicalRoute" }));
+            Assert.All(
+                assessment.Checks.Where(c => c.Status != CheckStatus.Passed),
+                c => Assert.Contains(c.Name, new[] { "DiskSpace", "LogicalRoute" }));
         }
 
         Assert.True(SwitchoverPreflight.Assess(SchemaGood, Schema).Ready);
@@ -246,9 +271,11 @@ public sealed class SwitchoverPreflightTests
 
     private static SwitchoverOptions Accepting(SwitchoverRisk risk) => Facts.Options with { Accept = [risk] };
 
-    private static SwitchoverFacts Source(Func<DatabaseFacts, DatabaseFacts> change) => Facts.Good with { Source = change(Facts.Good.Source) };
+    private static SwitchoverFacts Source(Func<DatabaseFacts, DatabaseFacts> change) =>
+        Facts.Good with { Source = change(Facts.Good.Source) };
 
-    private static SwitchoverFacts Target(Func<DatabaseFacts, DatabaseFacts> change) => Facts.Good with { Target = change(Facts.Good.Target) };
+    private static SwitchoverFacts Target(Func<DatabaseFacts, DatabaseFacts> change) =>
+        Facts.Good with { Target = change(Facts.Good.Target) };
 
     private static SwitchoverFacts Both(Func<DatabaseFacts, DatabaseFacts> source, Func<DatabaseFacts, DatabaseFacts> target) =>
         Facts.Good with { Source = source(Facts.Good.Source), Target = target(Facts.Good.Target) };

@@ -113,11 +113,13 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [InlineData(SwitchoverEngine.Changelog, false, "shop", false)]
     [InlineData(SwitchoverEngine.Logical, true, "shop", false)]
     [InlineData(SwitchoverEngine.Logical, false, "bank", false)]
-    public void Only_a_run_of_the_same_tables_and_engine_is_gone_on_with(SwitchoverEngine engine, bool rollback, string schema, bool expected)
+    public void Only_a_run_of_the_same_tables_and_engine_is_gone_on_with(
+        SwitchoverEngine engine, bool rollback, string schema, bool expected)
     {
         var before = new SwitchoverDefinition(_options with { Schemas = [schema], Jobs = 7 }, engine, rollback);
 
-        Assert.Equal(expected, new SwitchoverDefinition(_options with { Schemas = ["shop"] }, SwitchoverEngine.Logical).GoesOnWith(SwitchoverDefinition.FromJson(before.ToJson())));
+        Assert.Equal(expected, new SwitchoverDefinition(_options with { Schemas = ["shop"] }, SwitchoverEngine.Logical)
+            .GoesOnWith(SwitchoverDefinition.FromJson(before.ToJson())));
     }
 
     [Fact]
@@ -135,7 +137,8 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     private DatabaseMove Plan(SwitchoverOptions options, bool rollback = false, params PreflightCheck[] checks)
     {
         var parts = Task.FromResult(new MoveParts(Guid.Empty, _fake, _fake, _fake, _fake, null));
-        var move = new DatabaseMove(new(options, SwitchoverEngine.Logical, rollback), new SwitchoverLimits(), _ => parts, TimeProvider.System, "", "");
+        var move = new DatabaseMove(
+            new(options, SwitchoverEngine.Logical, rollback), new SwitchoverLimits(), _ => parts, TimeProvider.System, "", "");
         move.Decide("old", "new", checks);
         return move;
     }

@@ -58,7 +58,9 @@ public sealed class SwitchoverStateMachineTests
             case T.Reset:
                 Assert.Equal(S.Resetting, after.State);
                 Assert.Equal([new CancelAndResume(), new SendHello(message.Id)], effects);
-                Assert.Equal(SwitchoverView.Initial with { State = S.Resetting, Current = message.Id, Reset = message.Id, Heard = message.Id }, after);
+                Assert.Equal(
+                    SwitchoverView.Initial with { State = S.Resetting, Current = message.Id, Reset = message.Id, Heard = message.Id },
+                    after);
                 break;
             case T.Cancel when answersCurrent:
                 Assert.Equal(S.Unknown, after.State);
@@ -116,11 +118,14 @@ public sealed class SwitchoverStateMachineTests
     {
         var view = SwitchoverView.Initial;
         Send(T.Reset, Guid.Empty, Other);
-        Assert.Equal([new StartTimer(SwitchoverTimer.HelloWindow, view.Current)], Send(T.Hello, view.Current, Leader, Data(canExec: true)).SkipLast(1));
+        Assert.Equal(
+            [new StartTimer(SwitchoverTimer.HelloWindow, view.Current)],
+            Send(T.Hello, view.Current, Leader, Data(canExec: true)).SkipLast(1));
         Send(T.Hello, view.Current, Other, Data(canExec: true));
         Assert.Equal((Leader, 2), (view.Leader, view.Nodes.Count));
         Assert.Equal(
-            [new AppendMessage(T.ResetEnd, view.Current)], SwitchoverStateMachine.Elapse(view, SwitchoverTimer.HelloWindow, view.Current, Leader).Effects);
+            [new AppendMessage(T.ResetEnd, view.Current)],
+            SwitchoverStateMachine.Elapse(view, SwitchoverTimer.HelloWindow, view.Current, Leader).Effects);
         Assert.Empty(SwitchoverStateMachine.Elapse(view, SwitchoverTimer.HelloWindow, view.Current, Other).Effects);
         Assert.Empty(SwitchoverStateMachine.Elapse(view, SwitchoverTimer.HelloWindow, Id(5), Leader).Effects);
 
@@ -129,7 +134,10 @@ public sealed class SwitchoverStateMachineTests
         Assert.Equal([new StartSync(view.Current), new StartTimer(SwitchoverTimer.Silence, view.Current)], effects);
         effects = Send(T.Pause, view.Current, Leader);
         Assert.Equal(
-            [new PauseApplication(view.Current), new StartTimer(SwitchoverTimer.Pausing, view.Current), new StartTimer(SwitchoverTimer.Silence, view.Current)],
+            [
+                new PauseApplication(view.Current), new StartTimer(SwitchoverTimer.Pausing, view.Current),
+                new StartTimer(SwitchoverTimer.Silence, view.Current)
+            ],
             effects);
         Assert.Empty(Send(T.Paused, view.Current, Other));
         Assert.Empty(Send(T.Paused, view.Current, Other));
@@ -240,7 +248,8 @@ public sealed class SwitchoverStateMachineTests
     public void No_sequence_leaves_a_node_paused_outside_a_run()
     {
         // Steps are biased to the message that moves on, or runs would hardly ever get far.
-        var step = Gen.Choose(0, 99).SelectMany(dice => Gen.Elements(Types).SelectMany(type => Gen.Choose(1, 3).Select(node => (dice, type, node))));
+        var step = Gen.Choose(0, 99)
+            .SelectMany(dice => Gen.Elements(Types).SelectMany(type => Gen.Choose(1, 3).Select(node => (dice, type, node))));
         Prop.ForAll(step.ListOf().Select(steps => steps.ToList()).ToArbitrary(), steps =>
         {
             foreach (var self in new[] { Leader, Other, Stranger })
@@ -282,7 +291,8 @@ public sealed class SwitchoverStateMachineTests
         var states = new List<S>();
         foreach (var node in new[] { 1, 1, 2, 1, 1, 1, 1, 2, 1 })
         {
-            view = SwitchoverStateMachine.Apply(view, Message(view.Nodes.Count == 1 ? T.Hello : Forward(view), view.Current, Node(node)), Other).View;
+            view = SwitchoverStateMachine.Apply(
+                view, Message(view.Nodes.Count == 1 ? T.Hello : Forward(view), view.Current, Node(node)), Other).View;
             states.Add(view.State);
         }
 

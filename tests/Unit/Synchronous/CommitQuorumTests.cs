@@ -77,5 +77,6 @@ public sealed class CommitQuorumTests
     private static PostgresStatus Standby(int timeline, ulong lsn) =>
         new() { Role = NodeRole.Standby, State = NodeState.NotStreaming, Timeline = timeline, Lsn = new Lsn(lsn) };
 
-    private static PostgresStatus StoppedPrimary(int timeline) => new() { Role = NodeRole.Primary, State = NodeState.Crashed, Timeline = timeline };
+    private static PostgresStatus StoppedPrimary(int timeline) =>
+        new() { Role = NodeRole.Primary, State = NodeState.Crashed, Timeline = timeline };
 }

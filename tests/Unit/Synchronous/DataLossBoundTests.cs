@@ -20,7 +20,8 @@ public sealed class DataLossBoundTests
         Assert.Equal(
             (CheckStatus.Warning, "up to 16MiB of WAL (failover.max_data_loss) and the last 1s of commits: fsync = off"),
             Bound(view.Server("pg01", s => s with { DurabilityGaps = [DurabilityGap.FsyncOff] }), Config));
-        Assert.StartsWith("unknown", Bound(view.Server("pg01", s => s with { DurabilityGaps = null }), Config).Text, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "unknown", Bound(view.Server("pg01", s => s with { DurabilityGaps = null }), Config).Text, StringComparison.Ordinal);
         Assert.StartsWith("unknown", Bound(view.Down("pg01"), Config).Text, StringComparison.Ordinal);
     }
 

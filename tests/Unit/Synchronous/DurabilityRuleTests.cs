@@ -7,7 +7,8 @@ namespace PgCluster.Tests.Unit.Synchronous;
 
 public sealed class DurabilityRuleTests
 {
-    // A node is name/domain, with - when it is down. The first is the primary. The answers are the losses in the order of their names: + survives, - does not.
+    // A node is name/domain, with - when it is down. The first is the primary. The answers are the losses in the order of their names: +
+    // survives, - does not.
     [Theory]
     [InlineData("pg01/a pg02/b pg03/c", "ANY 1 (pg02, pg03)", "Node", "+++")]
     [InlineData("pg01/a pg02/b pg03/c", "", "Node", "-++")]
@@ -41,7 +42,9 @@ public sealed class DurabilityRuleTests
         Assert.Equal(("a", 2, 1, 2), (zone.Lost, zone.N, zone.W, zone.R));
         Assert.Equal(["pg01", "pg02"], zone.LostNodes);
         Assert.Equal(["pg03"], zone.Votes);
-        Assert.StartsWith("a commit that pg02 acknowledged and nobody else has: no node may take over (pg03 cannot be known", zone.Evidence, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "a commit that pg02 acknowledged and nobody else has: no node may take over (pg03 cannot be known", zone.Evidence,
+            StringComparison.Ordinal);
         Assert.Contains("outside a", zone.Advice, StringComparison.Ordinal);
     }
 
@@ -66,7 +69,8 @@ public sealed class DurabilityRuleTests
         Assert.False(Survives(before.EndedAt(new WalPosition(1, new Lsn(101)))));
 
         bool Survives(SynchronousPolicyRecord? previous) =>
-            DurabilityRule.Judge(view with { Synchronous = view.Synchronous! with { Previous = previous } }, Cluster, DurabilityScope.Zone)[0].Survives;
+            DurabilityRule.Judge(
+                view with { Synchronous = view.Synchronous! with { Previous = previous } }, Cluster, DurabilityScope.Zone)[0].Survives;
     }
 
     [Fact]
@@ -89,7 +93,17 @@ public sealed class DurabilityRuleTests
             var role = i == 0 ? NodeRole.Primary : NodeRole.Standby;
             var state = n.EndsWith('-') ? NodeState.Stopped : NodeState.Running;
             return new NodeObservation(
-                new ClusterNode { Cluster = "c", Name = name, Host = "h", Port = 5432 + i, Role = role, State = state, Timeline = 1, FailureDomain = domain },
+                new ClusterNode
+                {
+                    Cluster = "c",
+                    Name = name,
+                    Host = "h",
+                    Port = 5432 + i,
+                    Role = role,
+                    State = state,
+                    Timeline = 1,
+                    FailureDomain = domain
+                },
                 new PostgresStatus { Role = role, State = state, Timeline = 1, Lsn = new Lsn(100), Evidence = "as it is" });
         })],
     };

@@ -5,8 +5,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Tests.Unit.Synchronous;
 
 /// <summary>
-/// A cluster in small: a log that is a number, standbys that have flushed up to somewhere, a list that PostgreSQL enforces (for a while beside the one before), a record, and an
-/// agent that takes one step at a time and can die between any two. It keeps account of what clients were told.
+/// A cluster in small: a log that is a number, standbys that have flushed up to somewhere, a list that PostgreSQL enforces (for a while
+/// beside the one before), a record, and an agent that takes one step at a time and can die between any two. It keeps account of what
+/// clients were told.
 /// </summary>
 internal sealed class SynchronousModel
 {
@@ -83,19 +84,24 @@ internal sealed class SynchronousModel
                 break;
         }
 
-        Trace.Add($"{what}/{node.Name}: wrote {_written}, '{_enforced.Text}'{(_fading is null ? "" : $" or '{_fading.Text}'")}, record {_record?.ToJson()}, "
-            + string.Join(' ', Standbys.Select(n => $"{n.Name}{(n.IsVoter ? "" : "?")}{(n.IsUp ? "+" : "-")}{n.Flushed}")));
+        Trace.Add(
+            $"{what}/{node.Name}: wrote {_written}, '{_enforced.Text}'{(_fading is null ? "" : $" or '{_fading.Text}'")}, "
+                + $"record {_record?.ToJson()}, "
+                + string.Join(' ', Standbys.Select(n => $"{n.Name}{(n.IsVoter ? "" : "?")}{(n.IsUp ? "+" : "-")}{n.Flushed}")));
         return Judge();
     }
 
-    /// <summary>PostgreSQL tells clients of every commit that enough have; a process that has not read the new list yet goes by the old one.</summary>
+    /// <summary>
+    /// PostgreSQL tells clients of every commit that enough have; a process that has not read the new list yet goes by the old one.
+    /// </summary>
     private void Acknowledge()
     {
         foreach (var list in new[] { _enforced, _fading }.OfType<SynchronousList>())
         {
             var upTo = list.Count == 0
                 ? _written
-                : _nodes.Where(n => n != _primary && n.IsUp && list.Names(n.Name)).Select(n => n.Flushed).OrderDescending().Skip(list.Count - 1).FirstOrDefault();
+                : _nodes.Where(n => n != _primary && n.IsUp && list.Names(n.Name)).Select(n => n.Flushed).OrderDescending()
+                    .Skip(list.Count - 1).FirstOrDefault();
             if (upTo > 0)
             {
                 _acknowledged.Add((Math.Min(upTo, _written), _timeline));
@@ -126,11 +132,16 @@ internal sealed class SynchronousModel
                 Timeline = _timeline,
                 Lsn = new Lsn(_written),
                 SynchronousStandbyNames = _enforced.Text,
-                Standbys = [.. Standbys.Where(n => n.IsUp).Select(n => new ReplicationPeer(n.Name, "streaming", SyncState.Quorum, null, new Lsn(n.Flushed), null))],
+                Standbys =
+                [
+                    .. Standbys.Where(n => n.IsUp)
+                        .Select(n => new ReplicationPeer(n.Name, "streaming", SyncState.Quorum, null, new Lsn(n.Flushed), null))
+                ],
             },
             _record, _aloneSince is { } since ? new Lsn(since) : null, _isWritten,
             [.. Standbys.Select(n => new SynchronousStandby(
-                n.Name, n.Domain, 0, true, n.IsUp ? TimeSpan.FromDays(1) : null, n.IsUp ? null : TimeSpan.FromDays(1), TimeSpan.FromSeconds(2))
+                n.Name, n.Domain, 0, true, n.IsUp ? TimeSpan.FromDays(1) : null, n.IsUp ? null : TimeSpan.FromDays(1),
+                TimeSpan.FromSeconds(2))
             {
                 IsVoter = n.IsVoter,
             })])
@@ -177,7 +188,8 @@ internal sealed class SynchronousModel
         var own = SynchronousPolicyRule.Choose(
             _config, _primary.Domain,
             [.. others.Select(n => new SynchronousStandby(
-                n.Name, n.Domain, 0, true, voters.Contains(n) ? TimeSpan.MaxValue : null, voters.Contains(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero) { IsVoter = n.IsVoter })],
+                n.Name, n.Domain, 0, true, voters.Contains(n) ? TimeSpan.MaxValue : null, voters.Contains(n) ? null : TimeSpan.MaxValue,
+                TimeSpan.Zero) { IsVoter = n.IsVoter })],
             SynchronousList.None, _places);
         var earlier = _record ?? SynchronousList.None.Of(old.Name, _timeline - 1);
         _record = own.Of(_primary.Name, _timeline).Before(earlier.EndedAt(new WalPosition(_timeline - 1, new Lsn(_written))));
@@ -185,8 +197,8 @@ internal sealed class SynchronousModel
     }
 
     /// <summary>
-    /// Whatever set of standbys could vote now: the winner has every commit that was promised to be kept, every acknowledged one when the verdict says that it has,
-    /// and the primary, should it still run, cannot acknowledge one that the winner lacks.
+    /// Whatever set of standbys could vote now: the winner has every commit that was promised to be kept, every acknowledged one when the
+    /// verdict says that it has, and the primary, should it still run, cannot acknowledge one that the winner lacks.
     /// </summary>
     private string? Judge()
     {
@@ -202,7 +214,8 @@ internal sealed class SynchronousModel
             var winner = all.Single(n => n.Name == name);
             if (_promised.FindAll(p => p.Lsn > winner.Flushed) is { Count: > 0 } lost)
             {
-                return $"{name} wins with {winner.Flushed} by {string.Join(',', voters.Select(v => v.Name))}, and {lost[^1].Lsn} was acknowledged: {verdict.Evidence}";
+                return $"{name} wins with {winner.Flushed} by {string.Join(',', voters.Select(v => v.Name))}, and {lost[^1].Lsn} was "
+                    + $"acknowledged: {verdict.Evidence}";
             }
 
             if (verdict.Vouched && _acknowledged.Exists(a => a.Lsn > winner.Flushed))
@@ -224,13 +237,15 @@ internal sealed class SynchronousModel
         return null;
     }
 
-    private SynchronousList? Next() => _record is { } r && r.Primary == _primary.Name ? new SynchronousList(_config.Method, r.Count, r.Standbys) : null;
+    private SynchronousList? Next() =>
+        _record is { } r && r.Primary == _primary.Name ? new SynchronousList(_config.Method, r.Count, r.Standbys) : null;
 
     private ElectionVerdict Decide(Node[] voters) => ElectionRule.Decide(new ElectionSituation(
         [.. _nodes.Select(n => new ElectionNode(n.Name, n.Domain, 0, voters.Contains(n)
             ? new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, Timeline = _timeline, Lsn = new Lsn(n.Flushed) }
             : null))],
-        new LastLeader(_primary.Name, _timeline, "t", new Lsn(_written)), _record ?? SynchronousList.None.Of(_primary.Name, _timeline), long.MaxValue)
+        new LastLeader(_primary.Name, _timeline, "t", new Lsn(_written)), _record ?? SynchronousList.None.Of(_primary.Name, _timeline),
+        long.MaxValue)
     {
         Mode = _config.Mode,
     });

@@ -6,8 +6,9 @@ using PgCluster.Tests.Unit.Support;
 namespace PgCluster.Tests.Unit.Synchronous;
 
 /// <summary>
-/// No election loses an acknowledged commit, at whatever point of a change of the list it is held: over random sequences of commits, flushes, losses, returns, single steps of the
-/// leader's agent, its death between any two of them, votes given and taken by the role loop, and takeovers. The judge is the election's own rule, asked for every set of voters after each event.
+/// No election loses an acknowledged commit, at whatever point of a change of the list it is held: over random sequences of commits,
+/// flushes, losses, returns, single steps of the leader's agent, its death between any two of them, votes given and taken by the role loop,
+/// and takeovers. The judge is the election's own rule, asked for every set of voters after each event.
 /// </summary>
 public sealed class SynchronousPolicyProperties
 {
@@ -19,8 +20,9 @@ public sealed class SynchronousPolicyProperties
     internal void No_election_loses_an_acknowledged_commit(SynchronousMode mode, SynchronousMethod method)
     {
         var (elections, changes) = (0, 0);
-        var runs = Gen.Choose(3, 5).SelectMany(nodes => Gen.Choose(1, Math.Min(2, nodes - 2)).SelectMany(count => Gen.Choose(1, 3).SelectMany(domains => Gen.Choose(count, nodes - 1).SelectMany(places =>
-            Gen.Choose(0, 59).Two().ListOf(80).Select(events => (nodes, count, domains, places, events: events.ToArray()))))));
+        var runs = Gen.Choose(3, 5).SelectMany(nodes => Gen.Choose(1, Math.Min(2, nodes - 2))
+            .SelectMany(count => Gen.Choose(1, 3).SelectMany(domains => Gen.Choose(count, nodes - 1).SelectMany(places =>
+                Gen.Choose(0, 59).Two().ListOf(80).Select(events => (nodes, count, domains, places, events: events.ToArray()))))));
         Prop.ForAll(runs.ToArbitrary(), run =>
         {
             var model = new SynchronousModel(

@@ -8,8 +8,9 @@ namespace PgCluster.Tests.Unit.Synchronous;
 
 public sealed class SynchronousPolicyRuleTests
 {
-    // A standby is name[/domain][*weight][?][+|-|~|!|#|%]: no voter (?), well for long (+), just come (~), just gone (-), gone for long (!), never to lead and well (#), suspended and well (%). The primary is in
-    // domain a, and with as many places for voters as there are in the last column.
+    // A standby is name[/domain][*weight][?][+|-|~|!|#|%]: no voter (?), well for long (+), just come (~), just gone (-), gone for long
+    // (!), never to lead and well (#), suspended and well (%). The primary is in domain a, and with as many places for voters as there are
+    // in the last column.
     [Theory]
     // Nobody waits, whoever is there.
     [InlineData("performance 1 any", "pg02+ pg03+", "ANY 1 (pg02, pg03)", "")]
@@ -75,14 +76,16 @@ public sealed class SynchronousPolicyRuleTests
     [InlineData("protection 2 any", "pg02+ pg03! pg04?!", "ANY 2 (pg02, pg03)", "ANY 2 (pg02, pg03)", 2)]
     [InlineData("protection 2 any", "pg02+ pg03?! pg04!", "ANY 1 (pg02)", "ANY 2 (pg02, pg04)", 2)]
     public void Which_standbys_commits_wait_for(string config, string standbys, string present, string wanted, int places = int.MaxValue) =>
-        Assert.Equal(wanted, Plain(SynchronousPolicyRule.Choose(Config(config), "a", Standbys(standbys), SynchronousList.Parse(present), places)));
+        Assert.Equal(
+            wanted, Plain(SynchronousPolicyRule.Choose(Config(config), "a", Standbys(standbys), SynchronousList.Parse(present), places)));
 
     [Fact]
     public void Who_leaves_because_of_its_role_is_said_to()
     {
         // The list that is wider than both comes first, and nobody leaves it.
         const string Wide = "ANY 2 (pg02, pg03, pg04)";
-        var situation = Situation("availability 1 any", "pg02+ pg03+ pg04?+", Wide, SynchronousList.Parse(Wide).Of("pg01", 1)) with { Places = 2 };
+        var situation = Situation(
+            "availability 1 any", "pg02+ pg03+ pg04?+", Wide, SynchronousList.Parse(Wide).Of("pg01", 1)) with { Places = 2 };
 
         Assert.Contains("pg04 is no voter", SynchronousPolicyRule.Next(situation).Why, StringComparison.Ordinal);
     }
@@ -101,7 +104,8 @@ public sealed class SynchronousPolicyRuleTests
     [InlineData("", "ANY 1 (pg02, pg03)", "pg02+ pg03+", "ANY 1 (pg02, pg03)")]
     [InlineData("ANY 1 (pg02)", "", "pg02!", "")]
     public void What_stands_between_two_lists(string present, string wanted, string standbys, string next) =>
-        Assert.Equal(next, Plain(SynchronousPolicyRule.Towards(SynchronousList.Parse(present), SynchronousList.Parse(wanted), Standbys(standbys))));
+        Assert.Equal(
+            next, Plain(SynchronousPolicyRule.Towards(SynchronousList.Parse(present), SynchronousList.Parse(wanted), Standbys(standbys))));
 
     [Fact]
     public void A_change_goes_on_record_then_to_PostgreSQL_and_the_old_list_goes_last()
@@ -120,7 +124,8 @@ public sealed class SynchronousPolicyRuleTests
         Assert.Equal("FIRST 1 (pg03)", Plain(step.Enforce!));
         Assert.Contains("pg02 has been away", step.Why, StringComparison.Ordinal);
 
-        // Not before it is certain that the old one is not enforced any more, and not before the new standby has what was acknowledged under it.
+        // Not before it is certain that the old one is not enforced any more, and not before the new standby has what was acknowledged
+        // under it.
         lost = lost with { Server = Server("FIRST 1 (pg03)", ("pg03", 900)) };
         Assert.True(SynchronousPolicyRule.Next(lost).IsNothing);
         Assert.True(SynchronousPolicyRule.Next(lost with { AloneSince = new Lsn(950) }).IsNothing);
@@ -133,8 +138,10 @@ public sealed class SynchronousPolicyRuleTests
     [Fact]
     public void A_list_that_an_agent_before_may_have_left_half_written_is_written_over_before_it_leaves_the_record()
     {
-        var policy = SynchronousList.Parse("FIRST 1 (pg02)").Of("pg01", 1) with { Previous = SynchronousList.Parse("FIRST 1 (pg03)").Of("pg01", 1) };
-        var situation = Situation("availability 1 first", "pg02+ pg03+", "FIRST 1 (pg02)", policy) with { AloneSince = new Lsn(1), IsWritten = false };
+        var policy = SynchronousList.Parse("FIRST 1 (pg02)")
+            .Of("pg01", 1) with { Previous = SynchronousList.Parse("FIRST 1 (pg03)").Of("pg01", 1) };
+        var situation = Situation(
+            "availability 1 first", "pg02+ pg03+", "FIRST 1 (pg02)", policy) with { AloneSince = new Lsn(1), IsWritten = false };
         situation = situation with { Server = Server("FIRST 1 (pg02)", ("pg02", 900)) };
 
         var step = SynchronousPolicyRule.Next(situation);
@@ -161,7 +168,8 @@ public sealed class SynchronousPolicyRuleTests
         var situation = Situation("performance 1 any", "pg02+ pg03+ pg04#", "", policy) with { AloneSince = new Lsn(900) };
 
         Assert.True(SynchronousPolicyRule.Next(situation with { Server = Server("", ("pg02", 900)) }).IsNothing);
-        Assert.Equal("none", Shown(SynchronousPolicyRule.Next(situation with { Server = Server("", ("pg02", 900), ("pg03", 901)) }).Record));
+        Assert.Equal(
+            "none", Shown(SynchronousPolicyRule.Next(situation with { Server = Server("", ("pg02", 900), ("pg03", 901)) }).Record));
     }
 
     [Theory]
@@ -174,12 +182,15 @@ public sealed class SynchronousPolicyRuleTests
     // Nobody is waited for any more: everybody who may lead.
     [InlineData("FIRST 2 (pg02, pg03)", "", "pg02 pg03", false)]
     [InlineData("FIRST 2 (pg02, pg03)", "", "pg02 pg03 pg04", true)]
-    public void The_list_before_is_dropped_once_the_standbys_of_the_new_one_have_its_commits(string before, string now, string arrived, bool dropped)
+    public void The_list_before_is_dropped_once_the_standbys_of_the_new_one_have_its_commits(
+        string before, string now, string arrived, bool dropped)
     {
         var policy = SynchronousList.Parse(now).Of("pg01", 1) with { Previous = SynchronousList.Parse(before).Of("pg01", 1) };
-        var server = Server(now, [.. new[] { "pg02", "pg03", "pg04" }.Select(n => (n, arrived.Contains(n, StringComparison.Ordinal) ? 900UL : 899UL))]);
+        var server = Server(
+            now, [.. new[] { "pg02", "pg03", "pg04" }.Select(n => (n, arrived.Contains(n, StringComparison.Ordinal) ? 900UL : 899UL))]);
 
-        var step = SynchronousPolicyRule.Next(Situation("manual 1 first", "pg02+ pg03+ pg04+", now, policy) with { AloneSince = new Lsn(900), Server = server });
+        var step = SynchronousPolicyRule.Next(
+            Situation("manual 1 first", "pg02+ pg03+ pg04+", now, policy) with { AloneSince = new Lsn(900), Server = server });
 
         Assert.Equal(dropped, step.Record is { Previous: null });
     }
@@ -201,18 +212,24 @@ public sealed class SynchronousPolicyRuleTests
     [InlineData("availability", 1, "pg00", "pg01 pg03", "ANY 1 (pg01)", "", "pg03", 2)]
     [InlineData("availability", 1, "pg00", "pg01 pg03", "ANY 1 (pg01, pg03)", "", "pg03", 3)]
     [InlineData("availability", 1, "pg01", "pg01 pg03", "ANY 1 (pg03)", "", "pg03", 2)]
-    public void A_new_leader_begins_with_a_list_of_its_own(string mode, int count, string last, string there, string own, string suspended = "", string spare = "", int voters = 3)
+    public void A_new_leader_begins_with_a_list_of_its_own(
+        string mode, int count, string last, string there, string own, string suspended = "", string spare = "", int voters = 3)
     {
         var config = new ClusterConfig
         {
             Name = "c",
             Synchronous = Config($"{mode} {count} any"),
             Roles = new RolesConfig { Voters = voters },
-            Nodes = [.. new[] { "pg01", "pg02", "pg03" }.Select(n => new NodeConfig { Name = n, Host = "h", Agent = new HostPort("h", 1), Http = new HostPort("h", 2) })],
+            Nodes =
+            [
+                .. new[] { "pg01", "pg02", "pg03" }
+                    .Select(n => new NodeConfig { Name = n, Host = "h", Agent = new HostPort("h", 1), Http = new HostPort("h", 2) })
+            ],
         };
 
         Assert.Equal(own, Plain(SynchronousStandbyLoop.First(
-            SynchronousList.Parse("FIRST 1 (pg01, pg03)"), config, config.Nodes[1], n => there.Split(' ').Contains(n), n => n == suspended, n => n != spare, last)));
+            SynchronousList.Parse("FIRST 1 (pg01, pg03)"), config, config.Nodes[1], n => there.Split(' ').Contains(n), n => n == suspended,
+            n => n != spare, last)));
     }
 
     [Theory]
@@ -231,7 +248,8 @@ public sealed class SynchronousPolicyRuleTests
             Nodes = [.. names.Select(n => new NodeConfig { Name = n, Host = "h", Agent = new("h", 1), Http = new("h", 2) })],
         };
 
-        var list = SynchronousStandbyLoop.Inherited(SynchronousList.Parse(present), config, config.Nodes[1], _ => true, new("pg01", 1, 1, ["pg02"]));
+        var list = SynchronousStandbyLoop.Inherited(
+            SynchronousList.Parse(present), config, config.Nodes[1], _ => true, new("pg01", 1, 1, ["pg02"]));
 
         Assert.Equal(own, list is null ? null : Plain(list));
     }
@@ -273,8 +291,10 @@ public sealed class SynchronousPolicyRuleTests
         var day = TimeSpan.FromDays(1);
         var moment = TimeSpan.FromSeconds(1);
         return new SynchronousStandby(
-            name[0], name.Length > 1 ? name[1] : "", rest.Length > 1 ? int.Parse(rest[1].TrimEnd('?'), CultureInfo.InvariantCulture) : 0, state != '#',
-            state is '+' or '#' or '%' ? day : state == '~' ? moment : null, state == '!' ? day : state == '-' ? moment : null, TimeSpan.FromSeconds(2))
+            name[0], name.Length > 1 ? name[1] : "", rest.Length > 1 ? int.Parse(rest[1].TrimEnd('?'), CultureInfo.InvariantCulture) : 0,
+            state != '#',
+            state is '+' or '#' or '%' ? day : state == '~' ? moment : null, state == '!' ? day : state == '-' ? moment : null,
+            TimeSpan.FromSeconds(2))
         {
             IsSuspended = state == '%',
             IsVoter = !t.Contains('?', StringComparison.Ordinal),

@@ -18,7 +18,12 @@ public sealed class ConfigLoaderTests : IDisposable
 
         var loaded = ConfigLoader.Load(
             path,
-            new Dictionary<string, string> { ["PGCLUSTER_FAILOVER_RESUME_TIMEOUT"] = "7s", ["PGCLUSTER_FAILOVER_UNDO_TIMEOUT"] = "32s", ["PATH"] = "/bin" },
+            new Dictionary<string, string>
+            {
+                ["PGCLUSTER_FAILOVER_RESUME_TIMEOUT"] = "7s",
+                ["PGCLUSTER_FAILOVER_UNDO_TIMEOUT"] = "32s",
+                ["PATH"] = "/bin"
+            },
             new Dictionary<string, string> { ["failover.undo_timeout"] = "33s" });
 
         Assert.Equal(path, loaded.File);
@@ -87,7 +92,8 @@ public sealed class ConfigLoaderTests : IDisposable
     }
 
     [Fact]
-    public void Errors_of_the_file_carry_its_name() => AssertRefused(Write("[cluster]\nname = ''"), ":2:8: cluster.name is \"\"; expected a name");
+    public void Errors_of_the_file_carry_its_name() =>
+        AssertRefused(Write("[cluster]\nname = ''"), ":2:8: cluster.name is \"\"; expected a name");
 
     string Write(string toml)
     {

@@ -46,7 +46,8 @@ public sealed class TomlReaderTests
     [Fact]
     public void Dates_and_times_keep_what_they_say()
     {
-        Assert.Equal(new DateTimeOffset(1979, 5, 27, 7, 32, 0, TimeSpan.Zero), Value<ConfigValue.OffsetDateTime>("1979-05-27T07:32:00Z").Value);
+        Assert.Equal(
+            new DateTimeOffset(1979, 5, 27, 7, 32, 0, TimeSpan.Zero), Value<ConfigValue.OffsetDateTime>("1979-05-27T07:32:00Z").Value);
         Assert.Equal(TimeSpan.FromHours(-7), Value<ConfigValue.OffsetDateTime>("1979-05-27 00:32:00.5-07:00").Value.Offset);
         Assert.Equal(new DateTime(1979, 5, 27, 7, 32, 0), Value<ConfigValue.LocalDateTime>("1979-05-27t07:32:00").Value);
         Assert.Equal(new DateOnly(2024, 2, 29), Value<ConfigValue.LocalDate>("2024-02-29").Value);
@@ -103,7 +104,8 @@ public sealed class TomlReaderTests
     [Fact]
     public void Arrays_of_tables_nest_below_their_last_element()
     {
-        var root = Parse("[[fruit]]\nname = 'apple'\n[fruit.physical]\nround = true\n[[fruit.variety]]\n[[fruit.variety]]\n[[fruit]]\nname = 'plum'");
+        var root = Parse(
+            "[[fruit]]\nname = 'apple'\n[fruit.physical]\nround = true\n[[fruit.variety]]\n[[fruit.variety]]\n[[fruit]]\nname = 'plum'");
 
         var fruit = Assert.IsType<ConfigValue.List>(Find(root, "fruit")).Items.Cast<ConfigValue.Table>().ToList();
         Assert.Equal(2, fruit.Count);
@@ -128,7 +130,11 @@ public sealed class TomlReaderTests
     [InlineData("# old Macs\r[t]\rname = 'é'\r")]
     public void A_text_is_read_however_an_editor_saved_it(string toml)
     {
-        Encoding[] encodings = [new UTF8Encoding(false), new UTF8Encoding(true), new UnicodeEncoding(false, true), new UnicodeEncoding(false, false), new UnicodeEncoding(true, true), new UnicodeEncoding(true, false)];
+        Encoding[] encodings =
+        [
+            new UTF8Encoding(false), new UTF8Encoding(true), new UnicodeEncoding(false, true), new UnicodeEncoding(false, false),
+            new UnicodeEncoding(true, true), new UnicodeEncoding(true, false)
+        ];
         foreach (var encoding in encodings)
         {
             var root = TomlReader.ParseUtf8([.. encoding.GetPreamble(), .. encoding.GetBytes(toml)], "f");
@@ -155,7 +161,8 @@ public sealed class TomlReaderTests
     [InlineData("a = \"C:\\", 1, 5, "a string that does not end")]
     [InlineData("a = \"\\u12", 1, 6, "a backslash that begins no escape")]
     [InlineData("a: 1", 1, 2, "found ':'; expected =")]
-    public void A_mistake_of_typing_or_copying_is_named(string toml, int line, int column, string message) => AssertRefused(toml, line, column, message);
+    public void A_mistake_of_typing_or_copying_is_named(string toml, int line, int column, string message) =>
+        AssertRefused(toml, line, column, message);
 
     [Fact]
     public void A_compressed_file_is_named()
@@ -169,7 +176,11 @@ public sealed class TomlReaderTests
     [Fact]
     public void An_error_does_not_repeat_what_may_be_secret()
     {
-        foreach (var toml in (string[])["password = hunter2", "password = 'hunter2' x", "[t]\npassword = 'hunter2'\n[t]", "password = 'hunter2'\npassword = ''", "password = \"hunter2\\q\""])
+        foreach (var toml in (string[])
+        [
+            "password = hunter2", "password = 'hunter2' x", "[t]\npassword = 'hunter2'\n[t]", "password = 'hunter2'\npassword = ''",
+            "password = \"hunter2\\q\""
+        ])
         {
             Assert.DoesNotContain("hunter2", Assert.Throws<PgClusterException>(() => Parse(toml)).Message, StringComparison.Ordinal);
         }
@@ -178,7 +189,8 @@ public sealed class TomlReaderTests
     [Fact]
     public void Every_value_and_key_says_where_it_stands()
     {
-        var root = Parse("top = 1\n\n  [ table . sub ]\n  key  =  'v'\n[[list]]\n  a.b = [ 1, { c = 2 } ]\nmulti = \"\"\"\nx\n\"\"\"\nafter = 7");
+        var root = Parse(
+            "top = 1\n\n  [ table . sub ]\n  key  =  'v'\n[[list]]\n  a.b = [ 1, { c = 2 } ]\nmulti = \"\"\"\nx\n\"\"\"\nafter = 7");
 
         Assert.Equal(new SourcePosition(1, 1), root.Position);
         Assert.Equal(new SourcePosition(1, 7), Find(root, "top").Position);
@@ -282,7 +294,8 @@ public sealed class TomlReaderTests
     }
 
     [Fact]
-    public void Half_a_surrogate_pair_is_refused_where_it_stands() => AssertRefused("# é\na = '🐘\ud83d'", 2, 7, "half of a surrogate pair");
+    public void Half_a_surrogate_pair_is_refused_where_it_stands() =>
+        AssertRefused("# é\na = '🐘\ud83d'", 2, 7, "half of a surrogate pair");
 
     [Fact]
     public void Nesting_has_a_limit_so_that_a_hostile_file_cannot_exhaust_the_stack()
@@ -306,7 +319,9 @@ public sealed class TomlReaderTests
     [Fact]
     public void No_text_makes_the_reader_fail_in_another_way_than_its_own() =>
         Prop.ForAll(
-                Gen.Elements("a", "b", ".", "=", " ", "\n", "\r\n", "\"", "'", "[", "]", "{", "}", ",", "#", "1", "0x", "-", "1979-05-27", "T", "07:32:00", "\\", "\\u00e9", "true", "escape", "key", "🐘", "\ud83d")
+                Gen.Elements(
+                    "a", "b", ".", "=", " ", "\n", "\r\n", "\"", "'", "[", "]", "{", "}", ",", "#", "1", "0x", "-", "1979-05-27", "T",
+                    "07:32:00", "\\", "\\u00e9", "true", "escape", "key", "🐘", "\ud83d")
                     .ArrayOf(12).Select(string.Concat).ToArbitrary(),
                 text =>
                 {
@@ -317,7 +332,8 @@ public sealed class TomlReaderTests
                     }
                     catch (PgClusterException error)
                     {
-                        return error.Reason == Reason.InvalidConfiguration && error.Message.StartsWith("test.toml:", StringComparison.Ordinal);
+                        return error.Reason == Reason.InvalidConfiguration
+                            && error.Message.StartsWith("test.toml:", StringComparison.Ordinal);
                     }
                 })
             .Verify(cases: 5_000);

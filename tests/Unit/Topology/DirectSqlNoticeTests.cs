@@ -55,5 +55,6 @@ public sealed class DirectSqlNoticeTests
         }
     }
 
-    private string? Take(string node, ServerAnswer answer) => _notice.Take(new ServerLook(node, answer, TimeSpan.Zero, TimeSpan.Zero, Detail: "why"));
+    private string? Take(string node, ServerAnswer answer) =>
+        _notice.Take(new ServerLook(node, answer, TimeSpan.Zero, TimeSpan.Zero, Detail: "why"));
 }

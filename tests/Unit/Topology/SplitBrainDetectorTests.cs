@@ -128,11 +128,14 @@ public sealed class SplitBrainDetectorTests
     private SplitBrainChange? Writes(string node, double at, int timeline) =>
         Take(new ServerLook(node, ServerAnswer.Writes, Seconds(at), Seconds(at + 0.01), timeline, new Lsn((ulong)(at * 1000))));
 
-    private SplitBrainChange? Standby(string node, double at) => Take(new ServerLook(node, ServerAnswer.Standby, Seconds(at), Seconds(at + 0.01)));
+    private SplitBrainChange? Standby(string node, double at) =>
+        Take(new ServerLook(node, ServerAnswer.Standby, Seconds(at), Seconds(at + 0.01)));
 
-    private SplitBrainChange? Silent(string node, double at) => Take(new ServerLook(node, ServerAnswer.Silent, Seconds(at), Seconds(at + 0.01), Detail: "nothing"));
+    private SplitBrainChange? Silent(string node, double at) =>
+        Take(new ServerLook(node, ServerAnswer.Silent, Seconds(at), Seconds(at + 0.01), Detail: "nothing"));
 
-    private SplitBrainChange? Refused(string node, double at) => Take(new ServerLook(node, ServerAnswer.Refused, Seconds(at), Seconds(at + 0.01), Detail: "no"));
+    private SplitBrainChange? Refused(string node, double at) =>
+        Take(new ServerLook(node, ServerAnswer.Refused, Seconds(at), Seconds(at + 0.01), Detail: "no"));
 
     private SplitBrainChange? Take(ServerLook look) => _detector.Take(look);
 

@@ -12,7 +12,8 @@ public sealed class WriterWatchTests
     public async Task Without_nodes_it_waits_until_it_is_ended()
     {
         using var end = new CancellationTokenSource();
-        var run = new WriterWatch(Substitute.For<IServerProbe>(), new FakeTimeProvider()).RunAsync(new ClusterConfig { Name = "c" }, _ => Task.CompletedTask, _ => { }, end.Token);
+        var run = new WriterWatch(Substitute.For<IServerProbe>(), new FakeTimeProvider())
+            .RunAsync(new ClusterConfig { Name = "c" }, _ => Task.CompletedTask, _ => { }, end.Token);
         Assert.False(run.IsCompleted);
 
         await end.CancelAsync();

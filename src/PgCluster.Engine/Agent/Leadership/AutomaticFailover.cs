@@ -28,7 +28,8 @@ internal sealed class AutomaticFailover
     private Task _electing = Task.CompletedTask;
 
     public AutomaticFailover(
-        NodeContext node, NodeStepDown stepDown, ServerStart start, PrimaryRecovery recovery, NodeElection election, NodePromotion promotion)
+        NodeContext node, NodeStepDown stepDown, ServerStart start, PrimaryRecovery recovery, NodeElection election,
+        NodePromotion promotion)
     {
         (_node, _stepDown, _recovery, _election, _promotion) = (node, stepDown, recovery, election, promotion);
         _pause = new FailoverPause(node.Contacts, node.Config, node.Self, node.Time);
@@ -151,7 +152,9 @@ internal sealed class AutomaticFailover
     public void BeginElection(ClusterState state, CancellationToken cancellationToken) =>
         _electing = _electing.IsCompleted ? ElectAsync(state, cancellationToken) : _electing;
 
-    /// <summary>Steps 7 and 8 for <see cref="NodeAction.FinishTakeover"/>: the previous agent won, and ended before the promotion.</summary>
+    /// <summary>
+    /// Steps 7 and 8 for <see cref="NodeAction.FinishTakeover"/>: the previous agent won, and ended before the promotion.
+    /// </summary>
     public async Task FinishAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         if (await _promotion.FinishAsync(situation, cancellationToken))

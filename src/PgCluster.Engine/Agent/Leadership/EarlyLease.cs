@@ -2,7 +2,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>A lease that is asked for before it is known whether this node will lead: clients wait, and a grant is a write of the store. Disposed, it is given back unless it was claimed.</summary>
+/// <summary>
+/// A lease that is asked for before it is known whether this node will lead: clients wait, and a grant is a write of the store. Disposed,
+/// it is given back unless it was claimed.
+/// </summary>
 internal sealed class EarlyLease(Task<IStoreLease> granted) : IAsyncDisposable
 {
     private bool _isClaimed;

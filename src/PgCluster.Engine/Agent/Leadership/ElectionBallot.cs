@@ -5,8 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// One look at who may lead next: what the store says, the votes of all agents, and the verdict. Whoever wins takes the leadership only if the store still
-/// says what it said here.
+/// One look at who may lead next: what the store says, the votes of all agents, and the verdict. Whoever wins takes the leadership only if
+/// the store still says what it said here.
 /// </summary>
 internal sealed class ElectionBallot(ClusterState state)
 {
@@ -27,7 +27,10 @@ internal sealed class ElectionBallot(ClusterState state)
 
     /// <summary>What makes a takeover void when it does not hold any more.</summary>
     public IReadOnlyList<StoreCondition> Unchanged =>
-        [state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous), state.Unchanged(StoreKeys.Cluster)];
+        [
+            state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous),
+            state.Unchanged(StoreKeys.Cluster)
+        ];
 
     /// <summary>The verdict; null before <see cref="VoteAsync"/>.</summary>
     public ElectionVerdict? Verdict { get; private set; }
@@ -57,16 +60,23 @@ internal sealed class ElectionBallot(ClusterState state)
     /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
     /// <param name="time">The clock of the budgets.</param>
     public async Task<ElectionVerdict> VoteAsync(
-        ClusterConfig config, Func<NodeConfig, CancellationToken, Task<NodeReport>> ask, string? lost, Func<string, bool?> isHealthy, TimeProvider time,
+        ClusterConfig config, Func<NodeConfig, CancellationToken, Task<NodeReport>> ask, string? lost, Func<string, bool?> isHealthy,
+        TimeProvider time,
         CancellationToken cancellationToken)
     {
         var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
-        var asked = config.Nodes.Select(n => (Node: n, Answer: n.Name == lost ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it leads now, and this is about its loss")) : AskAsync(n, ask, budget.Token))).ToArray();
+        var asked = config.Nodes.Select(n => (Node: n,
+            Answer: n.Name == lost
+                ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it leads now, and this is about its loss"))
+                : AskAsync(n, ask, budget.Token)))
+            .ToArray();
 
         // Votes that are still open after the verdict keep their deadline: each holds its agent's gate.
-        _ = Task.WhenAll(asked.Select(a => a.Answer)).ContinueWith(_ => budget.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        _ = Task.WhenAll(asked.Select(a => a.Answer))
+            .ContinueWith(_ => budget.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
 
-        // Nothing that a lost leader or a node that all observers miss could say is worth waiting for, except of one that nobody but itself may follow.
+        // Nothing that a lost leader or a node that all observers miss could say is worth waiting for, except of one that nobody but itself
+        // may follow.
         var needed = Task.WhenAll(asked
             .Where(a => RecordsAreOutdated || a.Node.Name == Holder
                 || (a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false))
@@ -78,7 +88,11 @@ internal sealed class ElectionBallot(ClusterState state)
         }
 
         cancellationToken.ThrowIfCancellationRequested();
-        Voters = [.. asked.Where(a => a.Answer.IsCompletedSuccessfully && a.Answer.Result.Report?.Postgres.Role == NodeRole.Standby).Select(a => a.Node.Name)];
+        Voters =
+        [
+            .. asked.Where(a => a.Answer.IsCompletedSuccessfully && a.Answer.Result.Report?.Postgres.Role == NodeRole.Standby)
+                .Select(a => a.Node.Name)
+        ];
         return Verdict = DecideNow();
 
         ElectionVerdict DecideNow() => Decide(
@@ -101,7 +115,8 @@ internal sealed class ElectionBallot(ClusterState state)
     private ElectionVerdict Decide(
         ClusterConfig config, Func<NodeConfig, (NodeReport? Report, string Silence)> answerOf, Func<string, bool?> isHealthy)
     {
-        return ElectionRule.Decide(new ElectionSituation([.. config.Nodes.Select(Voter)], LastLeader, state.Synchronous, config.Failover.DataLossLimit)
+        return ElectionRule.Decide(new ElectionSituation(
+            [.. config.Nodes.Select(Voter)], LastLeader, state.Synchronous, config.Failover.DataLossLimit)
         {
             Mode = config.Synchronous.Mode,
             RecordsAreOutdated = RecordsAreOutdated || config.Nodes.Any(n => answerOf(n).Report?.RecordsAreOutdated == true),

@@ -4,7 +4,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Keeps the clocks of <see cref="StepAsideRule"/> for this node, and checks that stepping aside would give the cluster a primary.</summary>
+/// <summary>
+/// Keeps the clocks of <see cref="StepAsideRule"/> for this node, and checks that stepping aside would give the cluster a primary.
+/// </summary>
 internal sealed class LeaderFitness(NodeContext node)
 {
     private const int MostDoublings = 10;
@@ -16,7 +18,9 @@ internal sealed class LeaderFitness(NodeContext node)
     // How often this node stepped aside since it was last healthy or followed another leader.
     private int _inVain;
 
-    /// <summary>Takes a round's probe. Returns why another node should lead; null when this one does not lead, or should continue to.</summary>
+    /// <summary>
+    /// Takes a round's probe. Returns why another node should lead; null when this one does not lead, or should continue to.
+    /// </summary>
     public async Task<string?> JudgeAsync(PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
     {
         var healthy = node.IsHealthy(node.Self.Name);
@@ -36,7 +40,9 @@ internal sealed class LeaderFitness(NodeContext node)
         var reports = await node.Store.GetReportsAsync(cancellationToken);
         NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
         var why = isUnreachable ? "the observers agree that this node is not healthy" : Overdue(server, deadline!.Value, others);
-        return why is not null && new ElectionBallot(state).AsGuarded().Rehearse(node.Config, others, node.IsHealthy).Winner is not null ? why : null;
+        return why is not null && new ElectionBallot(state).AsGuarded().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
+            ? why
+            : null;
     }
 
     /// <summary>If no standby takes over after all, the next deadline is twice as long, so that a long recovery still ends.</summary>
@@ -45,7 +51,8 @@ internal sealed class LeaderFitness(NodeContext node)
     private string? Overdue(PostgresStatus server, TimeSpan deadline, NodeReport[] others)
     {
         // A server whose WAL still reaches the standbys is busy, not hung.
-        var standbysHave = others.Where(r => r.Postgres.Role == NodeRole.Standby).Select(r => WalPosition.Of(r.Postgres)).Max(WalPosition.Order);
+        var standbysHave = others.Where(r => r.Postgres.Role == NodeRole.Standby).Select(r => WalPosition.Of(r.Postgres))
+            .Max(WalPosition.Order);
         if (_standbysHave is not null && standbysHave?.IsAheadOf(_standbysHave) == true)
         {
             _silentSince = node.Time.GetTimestamp();

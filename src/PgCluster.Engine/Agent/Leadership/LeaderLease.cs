@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// This node's hold of the leadership: takes it, renews it, and says in time when it cannot be renewed. Whoever runs the server as a primary does so
-/// under <see cref="Token"/>.
+/// This node's hold of the leadership: takes it, renews it, and says in time when it cannot be renewed. Whoever runs the server as a
+/// primary does so under <see cref="Token"/>.
 /// </summary>
 internal sealed partial class LeaderLease(
     string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger) : IAsyncDisposable
@@ -19,7 +19,9 @@ internal sealed partial class LeaderLease(
     private Hold? _hold;
 
     /// <summary>True while this node leads and can rely on it.</summary>
-    /// <remarks>By the clock, whether or not the keeper has run yet: a process that was frozen must not act on what it held before.</remarks>
+    /// <remarks>
+    /// By the clock, whether or not the keeper has run yet: a process that was frozen must not act on what it held before.
+    /// </remarks>
     public bool IsHeld => _hold is { Token.IsCancellationRequested: false } hold && IsInTime(hold);
 
     /// <summary>Cancelled as soon as this node must not work as the leader any more; cancelled already when it does not lead.</summary>
@@ -35,19 +37,21 @@ internal sealed partial class LeaderLease(
     public StoreCondition? Holding => _hold is { } hold ? new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt) : null;
 
     /// <summary>
-    /// False while nobody is to take over by himself: then a leader that cannot renew its lease goes on, and its guard leaves it alone. Takes effect
-    /// with the next <see cref="TakeAsync"/> or <see cref="SayAsync"/>, which tell the others.
+    /// False while nobody is to take over by himself: then a leader that cannot renew its lease goes on, and its guard leaves it alone.
+    /// Takes effect with the next <see cref="TakeAsync"/> or <see cref="SayAsync"/>, which tell the others.
     /// </summary>
     public bool Enforced { get; set; } = true;
 
     /// <summary>
-    /// Told, once a term, which term is lost and why: the lease could not be renewed in time, or there is no guard and none can be started. The server has to stop within <see cref="LeaderTiming.StopBudget"/>.
+    /// Told, once a term, which term is lost and why: the lease could not be renewed in time, or there is no guard and none can be started.
+    /// The server has to stop within <see cref="LeaderTiming.StopBudget"/>.
     /// </summary>
     public Action<string, string>? OnLost { get; set; }
 
     /// <summary>
-    /// Asked when half of the lease has gone by without a renewal, and again until there is one: true when every other node promises not to let anybody lead for the
-    /// length of a lease, which then counts like a renewal from the moment of asking. It is told whether the store answers and takes no more writes. Null for never.
+    /// Asked when half of the lease has gone by without a renewal, and again until there is one: true when every other node promises not to
+    /// let anybody lead for the length of a lease, which then counts like a renewal from the moment of asking. It is told whether the store
+    /// answers and takes no more writes. Null for never.
     /// </summary>
     public Func<LeaderRecord, bool, CancellationToken, Task<bool>>? AskOthers { get; set; }
 
@@ -55,8 +59,8 @@ internal sealed partial class LeaderLease(
     public EarlyLease AskEarly(CancellationToken cancellationToken) => new(store.GrantLeaseAsync(timing.TimeToLive, cancellationToken));
 
     /// <summary>
-    /// Takes the leadership. The key must be as it was read, absent included, and <paramref name="conditions"/> must hold; <paramref name="operations"/> are
-    /// done in the same transaction. False when the store said no: nothing was changed.
+    /// Takes the leadership. The key must be as it was read, absent included, and <paramref name="conditions"/> must hold;
+    /// <paramref name="operations"/> are done in the same transaction. False when the store said no: nothing was changed.
     /// </summary>
     /// <param name="current">The key as it was read; null when it was absent.</param>
     /// <param name="begins">The record of the new term, which gets its id here.</param>
@@ -76,10 +80,11 @@ internal sealed partial class LeaderLease(
 
         await guard.EnsureAsync(cancellationToken);
         var lease = (early is null ? null : await early.ClaimAsync()) ?? await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken);
-        var hold = new Hold(lease, new LeaderRecord(_node, begins.Timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), begins, !Enforced);
+        var hold = new Hold(
+            lease, new LeaderRecord(_node, begins.Timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), begins, !Enforced);
 
-        // Before the key: from the moment it stands there the server may be told to accept writes. A deadline that is set already belongs to a term before,
-        // under which the server may be running: until the new key is written, nothing else ends it in time.
+        // Before the key: from the moment it stands there the server may be told to accept writes. A deadline that is set already belongs
+        // to a term before, under which the server may be running: until the new key is written, nothing else ends it in time.
         var wasArmed = guard.IsArmed;
         if (hold.IsGuarded && !wasArmed)
         {
@@ -117,8 +122,8 @@ internal sealed partial class LeaderLease(
         }
         catch
         {
-            // Whether the key was written is not known, and the server may be running as a primary: were the key taken away now, another node could lead at once.
-            // It ends by itself, after the guard's deadline.
+            // Whether the key was written is not known, and the server may be running as a primary: were the key taken away now, another
+            // node could lead at once. It ends by itself, after the guard's deadline.
             await lease.AbandonAsync();
             throw;
         }
@@ -133,8 +138,8 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// Says in the store that the server was stopped for an operation, whose target may take over, or with null that it was not. False when this
-    /// node does not lead any more. One call at a time, as for <see cref="SayAsync"/>.
+    /// Says in the store that the server was stopped for an operation, whose target may take over, or with null that it was not. False when
+    /// this node does not lead any more. One call at a time, as for <see cref="SayAsync"/>.
     /// </summary>
     public async Task<bool> YieldAsync(string? operationId, CancellationToken cancellationToken)
     {
@@ -161,9 +166,11 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// Writes how far this leader has come, with <paramref name="operations"/>, in one transaction that a leader which was replaced cannot do. False when it was.
+    /// Writes how far this leader has come, with <paramref name="operations"/>, in one transaction that a leader which was replaced cannot
+    /// do. False when it was.
     /// </summary>
-    public async Task<bool> SayAsync(Func<LastLeader, LastLeader> progress, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
+    public async Task<bool> SayAsync(
+        Func<LastLeader, LastLeader> progress, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
     {
         if (_hold is not { } hold)
         {
@@ -181,7 +188,8 @@ internal sealed partial class LeaderLease(
             [new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()), .. operations],
             cancellationToken);
 
-        // Only when the others know that the end of the lease proves nothing any more; and not beside the keeper, which would set the deadline again.
+        // Only when the others know that the end of the lease proves nothing any more; and not beside the keeper, which would set the
+        // deadline again.
         lock (hold.Arming)
         {
             var wasGuarded = hold.IsGuarded;
@@ -196,8 +204,8 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// Gives the leadership back at once, so that somebody else can be elected; only once the server does not run as a primary any more. When
-    /// another node has taken it over already, only this node's own part ends.
+    /// Gives the leadership back at once, so that somebody else can be elected; only once the server does not run as a primary any more.
+    /// When another node has taken it over already, only this node's own part ends.
     /// </summary>
     /// <param name="why">What others are told.</param>
     /// <param name="cancellationToken">Ends the call to the store; the lease then ends by itself.</param>
@@ -211,7 +219,10 @@ internal sealed partial class LeaderLease(
                 // In one step: who sees the key gone finds the reason.
                 await store.CommitAsync(
                     [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
-                    [new StoreOperation.Delete(StoreKeys.Leader), new StoreOperation.Put(StoreKeys.LastLeader, (hold.Said with { Left = why }).ToJson())],
+                    [
+                        new StoreOperation.Delete(StoreKeys.Leader),
+                        new StoreOperation.Put(StoreKeys.LastLeader, (hold.Said with { Left = why }).ToJson())
+                    ],
                     cancellationToken);
                 LogReleased(_node, why);
             }
@@ -225,7 +236,8 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// For this node's next agent, which is in another process and takes the leadership up when it has begun its work: from here on it is no loss that another term sends heartbeats. <see cref="UntilRelievedAsync"/> says when.
+    /// For this node's next agent, which is in another process and takes the leadership up when it has begun its work: from here on it is
+    /// no loss that another term sends heartbeats. <see cref="UntilRelievedAsync"/> says when.
     /// </summary>
     public void AwaitRelief()
     {
@@ -235,10 +247,16 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    /// <summary>True when this node does not lead, or the store still writes its heartbeats: without the store the next agent could not take the leadership up.</summary>
+    /// <summary>
+    /// True when this node does not lead, or the store still writes its heartbeats: without the store the next agent could not take the
+    /// leadership up.
+    /// </summary>
     public bool CanBeRelieved => _hold is not { IsReplaced: false } hold || time.GetElapsedTime(hold.HeartbeatAt) < timing.TimeToLive / 2;
 
-    /// <summary>Renews until another term sends heartbeats; at most for the length of a lease with a store that answers, after which whoever was to come has not.</summary>
+    /// <summary>
+    /// Renews until another term sends heartbeats; at most for the length of a lease with a store that answers, after which whoever was to
+    /// come has not.
+    /// </summary>
     public async Task UntilRelievedAsync()
     {
         var began = time.GetTimestamp();
@@ -253,7 +271,9 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    /// <summary>Renews no more, and leaves key and guard as they are: this node's next agent takes them over, or the guard stops the server in time.</summary>
+    /// <summary>
+    /// Renews no more, and leaves key and guard as they are: this node's next agent takes them over, or the guard stops the server in time.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _hold, null) is { } hold)
@@ -292,7 +312,8 @@ internal sealed partial class LeaderLease(
                 }
 
                 var obstacle = hold.IsGuarded ? ensuring.Exception?.InnerException : null;
-                if (((isLost || (hold.IsReplaced && !hold.Yields)) && provenAt != hold.VouchedAt) || left <= TimeSpan.Zero || obstacle is not null)
+                if (((isLost || (hold.IsReplaced && !hold.Yields)) && provenAt != hold.VouchedAt) || left <= TimeSpan.Zero
+                    || obstacle is not null)
                 {
                     if (obstacle is null)
                     {
@@ -306,7 +327,8 @@ internal sealed partial class LeaderLease(
                     await hold.CancelAsync();
                     if (hold.IsGuarded)
                     {
-                        OnLost?.Invoke(hold.Record.Term, obstacle is null ? "its lease could not be renewed" : $"it has no guard: {obstacle.Message}");
+                        OnLost?.Invoke(
+                            hold.Record.Term, obstacle is null ? "its lease could not be renewed" : $"it has no guard: {obstacle.Message}");
                     }
 
                     return;
@@ -362,7 +384,8 @@ internal sealed partial class LeaderLease(
         try
         {
             var commit = await store.CommitAsync(
-                [new StoreCondition.ValueIs(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], [new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], hold.Token);
+                [new StoreCondition.ValueIs(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))],
+                [new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], hold.Token);
             hold.IsStoreFull = false;
             if (commit.Succeeded)
             {
@@ -398,7 +421,9 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    [LoggerMessage(2104, LogLevel.Warning, "{Node} leads without the store, on the word of every other agent: its lease was last renewed {AgeSeconds} s ago")]
+    [LoggerMessage(
+        2104, LogLevel.Warning,
+        "{Node} leads without the store, on the word of every other agent: its lease was last renewed {AgeSeconds} s ago")]
     private partial void LogVouched(string node, double ageSeconds);
 
     [LoggerMessage(2101, LogLevel.Information, "{Node} leads on timeline {Timeline} since revision {Revision}")]
@@ -444,7 +469,9 @@ internal sealed partial class LeaderLease(
         /// <summary>Timestamp from which the others' latest promise counts; before any other when they gave none.</summary>
         public long VouchedAt { get; set; } = long.MinValue;
 
-        /// <summary>When the latest heartbeat was sent that the store has written; the take was the first, and the lease is older than that.</summary>
+        /// <summary>
+        /// When the latest heartbeat was sent that the store has written; the take was the first, and the lease is older than that.
+        /// </summary>
         public long HeartbeatAt => Volatile.Read(ref _heartbeatAt);
 
         /// <summary>True while the store answers that it takes no more writes.</summary>
@@ -461,7 +488,10 @@ internal sealed partial class LeaderLease(
             set => _isReplaced = value;
         }
 
-        /// <summary>True while another term may follow that is nothing to stop the server for: it is stopped for an operation, whose target may take over, or this node's next agent is about to.</summary>
+        /// <summary>
+        /// True while another term may follow that is nothing to stop the server for: it is stopped for an operation, whose target may take
+        /// over, or this node's next agent is about to.
+        /// </summary>
         public bool Yields
         {
             get => _yields;
@@ -469,7 +499,8 @@ internal sealed partial class LeaderLease(
         }
 
         /// <summary>
-        /// Timestamp from which it is known for the length of a lease that nobody else leads: the store ends the lease by its renewals, and the other nodes count from the heartbeats.
+        /// Timestamp from which it is known for the length of a lease that nobody else leads: the store ends the lease by its renewals, and
+        /// the other nodes count from the heartbeats.
         /// </summary>
         public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, HeartbeatAt), VouchedAt);
 

@@ -63,7 +63,8 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     /// <summary>Waits until a silent leader's lease is over. Returns the leader key as the winner must find it; null for absent.</summary>
     public async Task<StoreEntry?> UntilLeaseIsOverAsync(ElectionBallot ballot, CancellationToken cancellationToken)
     {
-        if (ballot.State.Leader is not { } silent || node.Silence.UntilOver(silent, ballot.LastLeader, ballot.State.Heartbeat) is not { } left)
+        if (ballot.State.Leader is not { } silent
+            || node.Silence.UntilOver(silent, ballot.LastLeader, ballot.State.Heartbeat) is not { } left)
         {
             return ballot.State[StoreKeys.Leader];
         }
@@ -85,7 +86,8 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
 
         // Read again: during a slow probe the leader may have sent heartbeats.
         if (state[StoreKeys.Leader] is not null
-            && (state.Leader is not { } leader || !IsKilled(leader, await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken))))
+            && (state.Leader is not { } leader
+                || !IsKilled(leader, await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken))))
         {
             throw Refusal($"there is a leader: {state.Leader?.Node}");
         }
@@ -134,7 +136,9 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     private bool IsKilled(LeaderRecord leader, ClusterState state) =>
         node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero;
 
-    /// <summary>Records once for each loss that no node may take over; not after the first elections, which may have been too early.</summary>
+    /// <summary>
+    /// Records once for each loss that no node may take over; not after the first elections, which may have been too early.
+    /// </summary>
     private async Task ReportNoWinnerAsync(
         LastLeader lost, ElectionVerdict verdict, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)
     {

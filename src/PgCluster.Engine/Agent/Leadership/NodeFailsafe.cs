@@ -4,15 +4,17 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// leader.failsafe: a leader that has lost the store asks every other agent whether it knows no other leader. Who says so promises that it neither votes nor is elected for the
-/// length of a lease, so that the store's silence, or the end of a lease in it, makes nobody else the leader meanwhile. An agent that does not answer counts as a refusal. Without the rule a leader asks where the store is
-/// full: it answers, nobody can be elected in it, and a primary that stopped would be down until somebody made room.
+/// leader.failsafe: a leader that has lost the store asks every other agent whether it knows no other leader. Who says so promises that it
+/// neither votes nor is elected for the length of a lease, so that the store's silence, or the end of a lease in it, makes nobody else the
+/// leader meanwhile. An agent that does not answer counts as a refusal. Without the rule a leader asks where the store is full: it answers,
+/// nobody can be elected in it, and a primary that stopped would be down until somebody made room.
 /// </summary>
 internal sealed class NodeFailsafe
 {
     private readonly NodeContext _node;
 
-    // A promise and a vote exclude each other. The agent's gate is not for this: a look that waits for a store that is gone holds it for too long.
+    // A promise and a vote exclude each other. The agent's gate is not for this: a look that waits for a store that is gone holds it for
+    // too long.
     private readonly Lock _sync = new();
 
     private long? _promisedAt;
@@ -47,8 +49,8 @@ internal sealed class NodeFailsafe
     }
 
     /// <summary>
-    /// What a look has found in the store: only for the leader that this agent saw there last will it vouch, and not when it has voted since. That the key is gone says
-    /// nothing against a leader which cannot renew it.
+    /// What a look has found in the store: only for the leader that this agent saw there last will it vouch, and not when it has voted
+    /// since. That the key is gone says nothing against a leader which cannot renew it.
     /// </summary>
     public void Saw(LeaderRecord? leader)
     {
@@ -66,7 +68,10 @@ internal sealed class NodeFailsafe
         {
             if (IsPromised)
             {
-                throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} has vouched for a leader that the store does not serve") { Target = _node.Self.Name };
+                throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} has vouched for a leader that the store does not serve")
+                {
+                    Target = _node.Self.Name
+                };
             }
 
             _seenTerm = null;
@@ -82,7 +87,9 @@ internal sealed class NodeFailsafe
             if (!isAsked || _seenTerm != term)
             {
                 throw new PgClusterException(
-                    Reason.PlanStale, $"{_node.Self.Name} does not vouch for {leader}: " + (isAsked ? "it has not seen it lead last" : "leader.failsafe is off there"))
+                    Reason.PlanStale,
+                    $"{_node.Self.Name} does not vouch for {leader}: "
+                        + (isAsked ? "it has not seen it lead last" : "leader.failsafe is off there"))
                 {
                     Target = _node.Self.Name,
                 };
@@ -102,7 +109,8 @@ internal sealed class NodeFailsafe
         string[] others = [.. _node.Config.Nodes.Select(n => n.Name).Where(n => n != _node.Self.Name)];
         try
         {
-            await AtOnce.EachAsync(others, name => _node.Peers.Node(name).VouchAsync(leader.Node, leader.Term, storeIsFull, cancellationToken));
+            await AtOnce.EachAsync(
+                others, name => _node.Peers.Node(name).VouchAsync(leader.Node, leader.Term, storeIsFull, cancellationToken));
             return true;
         }
         catch (PgClusterException e)

@@ -4,8 +4,8 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Has this node's guard started ahead of time, because a takeover must not wait for a process. Beside the agent's looks: a node without a guard must not lead, and everything else it has to do all the same,
-/// to stop a server that does not lead above all.
+/// Has this node's guard started ahead of time, because a takeover must not wait for a process. Beside the agent's looks: a node without a
+/// guard must not lead, and everything else it has to do all the same, to stop a server that does not lead above all.
 /// </summary>
 internal sealed class NodeGuard(ILeaderGuard guard, ILogger logger)
 {

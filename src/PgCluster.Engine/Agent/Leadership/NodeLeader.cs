@@ -10,13 +10,22 @@ internal sealed class NodeLeader(
     /// <summary>The server as it last served, and the policy of its commits then: a crash is judged by them. Null before that.</summary>
     public (PostgresStatus Server, SynchronousPolicyRecord? Policy)? LastServing { get; private set; }
 
-    /// <summary>Takes the leadership for a server that is, or was, the primary. False when another node has it, the store has changed, or the server lacks WAL.</summary>
+    /// <summary>
+    /// Takes the leadership for a server that is, or was, the primary. False when another node has it, the store has changed, or the server
+    /// lacks WAL.
+    /// </summary>
     public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         var ballot = await ElectionBallot.ReadAsync(node.Store, node.Config, cancellationToken);
 
         // Read again: whoever has led since the look that brought this about has what this server may lack.
-        var now = new NodeSituation(node.Self.Name, status) { Cluster = ballot.State.Cluster, Leader = ballot.State.Leader, LastLeader = ballot.LastLeader, Decision = ballot.State.Operation };
+        var now = new NodeSituation(node.Self.Name, status)
+        {
+            Cluster = ballot.State.Cluster,
+            Leader = ballot.State.Leader,
+            LastLeader = ballot.LastLeader,
+            Decision = ballot.State.Operation
+        };
         if (now.IsForeign || now.AnotherOutranks || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
             && await startCheck.CompareWithStoreAsync(status, ballot.LastLeader, cancellationToken) is not null))
         {
@@ -24,20 +33,32 @@ internal sealed class NodeLeader(
         }
 
         // With the leadership, not after it: from a leader that dies before its first word nobody could take over.
-        var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary ? synchronous.Look(status, ballot.State.Synchronous).Record : null;
+        var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary
+            ? synchronous.Look(status, ballot.State.Synchronous).Record
+            : null;
         return await node.Lease.TakeAsync(
-            ballot.State[StoreKeys.Leader], LastLeader.Resumed(node.Self.Name, status.Timeline, status.Lsn, ballot.LastLeader), ballot.Unchanged,
-            [.. Identify(ballot.State.Cluster, status), .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]],
+            ballot.State[StoreKeys.Leader], LastLeader.Resumed(node.Self.Name, status.Timeline, status.Lsn, ballot.LastLeader),
+            ballot.Unchanged,
+            [
+                .. Identify(ballot.State.Cluster, status),
+                .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]
+            ],
             early: null, cancellationToken);
     }
 
     /// <summary>What makes the cluster the database system that its leader serves, where nobody has said yet which one it is.</summary>
-    public IReadOnlyList<StoreOperation> Identify(ClusterIdentity? known, PostgresStatus status) => known is null && status.SystemIdentifier is { } system
-        ? [new StoreOperation.Put(StoreKeys.Cluster, new ClusterIdentity(system, node.Config.Name, node.Time.GetUtcNow(), $"agent of {node.Self.Name}").ToJson())]
-        : [];
+    public IReadOnlyList<StoreOperation> Identify(ClusterIdentity? known, PostgresStatus status) =>
+        known is null && status.SystemIdentifier is { } system
+            ? [
+                new StoreOperation.Put(
+                    StoreKeys.Cluster,
+                    new ClusterIdentity(system, node.Config.Name, node.Time.GetUtcNow(), $"agent of {node.Self.Name}").ToJson())
+            ]
+            : [];
 
     /// <summary>
-    /// Takes the leadership for a server that runs as a primary already. Where it has no guard that server is stopped, unless nobody may take over from it: once another node leads nothing would stop it in time.
+    /// Takes the leadership for a server that runs as a primary already. Where it has no guard that server is stopped, unless nobody may
+    /// take over from it: once another node leads nothing would stop it in time.
     /// </summary>
     public async Task LeadRunningAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
@@ -46,7 +67,8 @@ internal sealed class NodeLeader(
         await Task.WhenAny(ensured, Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken));
         if (!ensured.IsCompleted)
         {
-            throw new PgClusterException(Reason.StepTimeout, $"{node.Self.Name} does not lead before its guard has started") { Target = node.Self.Name };
+            throw new PgClusterException(
+                Reason.StepTimeout, $"{node.Self.Name} does not lead before its guard has started") { Target = node.Self.Name };
         }
 
         if (node.Guard.Obstacle is { } why && node.Lease.Enforced && situation.LastLeader is { MayStillRun: false })
@@ -69,8 +91,8 @@ internal sealed class NodeLeader(
     }
 
     /// <summary>
-    /// Publishes this node as the primary outside an operation. The decision must stand as it was read: a primary that is being replaced must not
-    /// publish itself over its successor.
+    /// Publishes this node as the primary outside an operation. The decision must stand as it was read: a primary that is being replaced
+    /// must not publish itself over its successor.
     /// </summary>
     public async Task PublishAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
@@ -84,19 +106,26 @@ internal sealed class NodeLeader(
             cancellationToken);
         if (!commit.Succeeded)
         {
-            throw new PgClusterException(Reason.PlanStale, "an operation was announced while the primary was being published; trying again");
+            throw new PgClusterException(
+                Reason.PlanStale, "an operation was announced while the primary was being published; trying again");
         }
 
         NodeLog.Published(node.Logger, node.Address, commit.Revision);
     }
 
-    /// <summary>What a leader says at each look: how far it has come, and the synchronous policies under which a commit may have been acknowledged.</summary>
+    /// <summary>
+    /// What a leader says at each look: how far it has come, and the synchronous policies under which a commit may have been acknowledged.
+    /// </summary>
     /// <param name="recorded">The policies on record, as this round has read them.</param>
     public async Task SpeakAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
     {
         LastServing = (status, recorded);
         var step = synchronous.Look(status, recorded);
-        StoreOperation[] operations = [.. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(), .. Identify(node.Cluster, status)];
+        StoreOperation[] operations =
+        [
+            .. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(),
+            .. Identify(node.Cluster, status)
+        ];
         if (!await node.Lease.SayAsync(said => Progress(said, status), operations, cancellationToken)
             || await synchronous.EnforceAsync(step, cancellationToken))
         {
@@ -114,7 +143,10 @@ internal sealed class NodeLeader(
         DurabilityGaps = status.DurabilityGaps is { Count: > 0 } gaps ? gaps : null,
     };
 
-    /// <summary>True when a step-down beside this round has stopped the server that the round found running. One that still runs was started by an operator.</summary>
+    /// <summary>
+    /// True when a step-down beside this round has stopped the server that the round found running. One that still runs was started by an
+    /// operator.
+    /// </summary>
     private async Task<bool> HasSteppedDownSinceAsync(PostgresStatus probed, CancellationToken cancellationToken)
     {
         if (!node.Intent.StoppedByAgent || probed.PostmasterPid == 0)

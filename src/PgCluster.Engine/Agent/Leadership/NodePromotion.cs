@@ -8,13 +8,16 @@ namespace PgCluster.Engine.Agent;
 /// <summary>How a standby takes the leader lease and is promoted, in an automatic or a planned failover.</summary>
 internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeStepDown stepDown, SynchronousStandbyLoop synchronous)
 {
-    /// <summary>Takes the leadership for the winner of an election. False when the store has changed, or the server is no standby.</summary>
+    /// <summary>
+    /// Takes the leadership for the winner of an election. False when the store has changed, or the server is no standby.
+    /// </summary>
     /// <param name="leaderKey">The leader key as it must still be; null for absent.</param>
     public async Task<bool> TakeLeaseAsElectedAsync(
         ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus standby, EarlyLease lease,
         CancellationToken cancellationToken) =>
         CommitQuorum.IsStandby(standby) && await TakeLeaseAsync(
-            ballot, leaderKey, decided with { Timeline = LastLeader.NextTimeline(standby.Timeline, ballot.LastLeader) }, standby, WalPosition.Of(standby),
+            ballot, leaderKey, decided with { Timeline = LastLeader.NextTimeline(standby.Timeline, ballot.LastLeader) }, standby,
+            WalPosition.Of(standby),
             ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken);
 
     /// <summary>Promotes a standby that the leader key already names. False when the lease could not be taken up.</summary>
@@ -43,10 +46,11 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
     }
 
     /// <summary>
-    /// Decides a running operation for this node and takes the leadership, in one transaction: from here on nothing but this server's own failure keeps it from
-    /// becoming the primary, also when the caller is gone.
+    /// Decides a running operation for this node and takes the leadership, in one transaction: from here on nothing but this server's own
+    /// failure keeps it from becoming the primary, also when the caller is gone.
     /// </summary>
-    public async Task<OperationDecision> DecideForSelfAsync(OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
+    public async Task<OperationDecision> DecideForSelfAsync(
+        OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
     {
         var lease = node.Lease.AskEarly(cancellationToken);
         await using var unclaimed = lease;
@@ -58,7 +62,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         var (current, ballot) = (await probe, await read);
         if (ballot.State.Operation is not { } running || running.Id != operation.Id)
         {
-            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current one") { Target = node.Self.Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current one") { Target = node.Self.Name };
         }
 
         if (running.State == DecisionState.Promoted && running.Target == node.Self.Name && node.Lease.IsHeld)
@@ -68,7 +73,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
 
         if (running.State != DecisionState.Running || running.Target != node.Self.Name)
         {
-            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was {running.State} for {running.Target}") { Target = node.Self.Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"operation {operation.Id} was {running.State} for {running.Target}") { Target = node.Self.Name };
         }
 
         // A leader that did not stop for this operation may be writing.
@@ -76,21 +82,29 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         {
             throw new PgClusterException(
                 Reason.PlanStale,
-                string.Create(CultureInfo.InvariantCulture, $"{other.Node} still leads; its lease ends {node.Config.Leader.Ttl.TotalSeconds:0.###} s after its agent's last word")) { Target = other.Node };
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{other.Node} still leads; its lease ends {node.Config.Leader.Ttl.TotalSeconds:0.###} s after its agent's last word"))
+            {
+                Target = other.Node
+            };
         }
 
-        var decided = running with { State = DecisionState.Promoted, Timeline = LastLeader.NextTimeline(before.Timeline, ballot.LastLeader) };
+        var decided =
+            running with { State = DecisionState.Promoted, Timeline = LastLeader.NextTimeline(before.Timeline, ballot.LastLeader) };
         return await TakeLeaseAsync(
             ballot, ballot.State[StoreKeys.Leader], decided, before, CommitQuorum.IsStandby(current) ? WalPosition.Of(current) : null,
             new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken)
             ? decided
-            : throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} may not be decided by this caller any more: the lock is not its own");
+            : throw new PgClusterException(
+                Reason.LockLost, $"operation {operation.Id} may not be decided by this caller any more: the lock is not its own");
     }
 
     /// <summary>Takes the leadership for a server that is going to be promoted.</summary>
     /// <param name="fork">Where the server's WAL ends; null when that is unknown.</param>
     private async Task<bool> TakeLeaseAsync(
-        ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus before, WalPosition? fork, StoreCondition condition,
+        ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus before, WalPosition? fork,
+        StoreCondition condition,
         EarlyLease lease, CancellationToken cancellationToken)
     {
         // It runs, even if the job that started it was cancelled: from here on its end is a crash.
@@ -103,7 +117,10 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         return await node.Lease.TakeAsync(
             leaderKey, LastLeader.Promoted(node.Self.Name, decided.Timeline, fork?.Lsn ?? before.Lsn, ballot.LastLeader),
             [.. ballot.Unchanged, condition],
-            [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()), new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. leader.Identify(ballot.State.Cluster, before)],
+            [
+                new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()),
+                new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. leader.Identify(ballot.State.Cluster, before)
+            ],
             lease, cancellationToken);
     }
 
@@ -125,8 +142,16 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
 
         var promoted = node.Time.GetElapsedTime(began);
 
-        // One write and no look first: clients wait for it. Its report goes with it, so that standbys which see the key find the node to be a primary.
-        var now = node.Status = before with { Role = NodeRole.Primary, State = NodeState.Running, Timeline = timeline, ReplayLsn = null, UpstreamAddress = null };
+        // One write and no look first: clients wait for it. Its report goes with it, so that standbys which see the key find the node to be
+        // a primary.
+        var now = node.Status = before with
+        {
+            Role = NodeRole.Primary,
+            State = NodeState.Running,
+            Timeline = timeline,
+            ReplayLsn = null,
+            UpstreamAddress = null
+        };
         var published = await node.Store.CommitAsync(
             [],
             [
@@ -137,6 +162,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
             CancellationToken.None);
         NodeLog.Published(node.Logger, node.Address, published.Revision);
         NodeLog.Promoted(node.Logger, decided.Id, timeline, promoted.TotalMilliseconds);
-        return new Promotion(timeline, node.Address, published.Revision, promoted.TotalMilliseconds, (node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
+        return new Promotion(
+            timeline, node.Address, published.Revision, promoted.TotalMilliseconds,
+            (node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
     }
 }

@@ -59,7 +59,8 @@ internal sealed class NodeStepDown(NodeContext node)
         }
 
         var name = node.Self.Name;
-        node.History.Add(node.History.Describe(OperationKinds.StepDown, $"{why}; PostgreSQL of {name} was {how}", began) with { OldPrimary = name });
+        node.History.Add(
+            node.History.Describe(OperationKinds.StepDown, $"{why}; PostgreSQL of {name} was {how}", began) with { OldPrimary = name });
         try
         {
             if (term is null || node.Lease.Term == term)

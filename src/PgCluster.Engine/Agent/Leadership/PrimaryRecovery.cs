@@ -4,7 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>Applies <see cref="CrashRule"/> to a primary that is down, and starts it in place if its WAL is complete.</summary>
-internal sealed class PrimaryRecovery(NodeContext node, NodeLeader leader, NodeStepDown stepDown, ServerStart start, PrimaryStartCheck check)
+internal sealed class PrimaryRecovery(
+    NodeContext node, NodeLeader leader, NodeStepDown stepDown, ServerStart start, PrimaryStartCheck check)
 {
     // When the server was started in place after a crash.
     private readonly List<long> _restarts = [];

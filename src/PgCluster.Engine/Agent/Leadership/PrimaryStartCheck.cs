@@ -4,7 +4,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Gathers the facts for <see cref="PrimaryStartRule"/>, and reports an objection in the log, the history and the node's state.</summary>
+/// <summary>
+/// Gathers the facts for <see cref="PrimaryStartRule"/>, and reports an objection in the log, the history and the node's state.
+/// </summary>
 internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directory)
 {
     private static readonly TimeSpan BetweenQuestions = TimeSpan.FromMilliseconds(200);
@@ -41,7 +43,9 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
         return Compare(server, last, answers, isOutdated ? PrimaryStartRule.Unheard(node.Self.Name, node.Config, answers) : null);
     }
 
-    /// <summary>The node's report once it states all of its WAL, else its latest one when the token ends; null when it never answered.</summary>
+    /// <summary>
+    /// The node's report once it states all of its WAL, else its latest one when the token ends; null when it never answered.
+    /// </summary>
     private async Task<NodeReport?> AskAsync(string name, CancellationToken cancellationToken)
     {
         NodeReport? report = null;
@@ -83,7 +87,9 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
             NodeLog.StartRefused(node.Logger, why);
         }
 
-        node.History.AddOnce(node.History.Describe(OperationKinds.Recover, why, node.History.Now) with { Outcome = OperationOutcome.NeedsOperator }, $"{server.Lsn}");
+        node.History.AddOnce(
+            node.History.Describe(OperationKinds.Recover, why, node.History.Now) with { Outcome = OperationOutcome.NeedsOperator },
+            $"{server.Lsn}");
         return objection;
     }
 }

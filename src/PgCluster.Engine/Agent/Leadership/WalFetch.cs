@@ -36,7 +36,8 @@ internal sealed class WalFetch(NodeContext node)
             if (node.Time.GetElapsedTime(movedAt) > node.Config.Failover.FollowTimeout / 3)
             {
                 throw new PgClusterException(
-                    Reason.StepTimeout, $"{node.Self.Name} needs the WAL up to {wanted} from {source}, and receives none beyond {reached}. See its server log");
+                    Reason.StepTimeout,
+                    $"{node.Self.Name} needs the WAL up to {wanted} from {source}, and receives none beyond {reached}. See its server log");
             }
 
             await Task.Delay(BetweenProbes, node.Time, cancellationToken);

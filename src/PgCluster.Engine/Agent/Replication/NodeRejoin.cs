@@ -104,7 +104,8 @@ internal sealed class NodeRejoin(NodeContext node)
             {
                 _copyFailedAt = serves ? node.Time.GetTimestamp() : _copyFailedAt;
                 node.LastFailure = NodeContext.InOneLine(e.Message);
-                NodeLog.RejoinFailed(node.Logger, leader.Name, plan.Method, _pause.Fail(term, plan.Method != RejoinMethod.Follow).TotalSeconds);
+                NodeLog.RejoinFailed(
+                    node.Logger, leader.Name, plan.Method, _pause.Fail(term, plan.Method != RejoinMethod.Follow).TotalSeconds);
                 throw;
             }
             catch (OperationCanceledException) when (job.Cancellation is { ByOperator: true } cancellation)
@@ -131,7 +132,9 @@ internal sealed class NodeRejoin(NodeContext node)
         }
     }
 
-    /// <summary>Starts the job that was ordered and no more, under the gate. The inner task is its end, to be awaited outside the gate.</summary>
+    /// <summary>
+    /// Starts the job that was ordered and no more, under the gate. The inner task is its end, to be awaited outside the gate.
+    /// </summary>
     public async Task<Task<RejoinOutcome>> BeginAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         if (node.Lease.IsHeld)
@@ -232,14 +235,21 @@ internal sealed class NodeRejoin(NodeContext node)
     {
         var (method, kept) = (outcome.Method, outcome.KeptDirectory is { } directory ? $"; what was discarded is kept in {directory}" : "");
         var loss = method is RejoinMethod.Rewind or RejoinMethod.Clone
-            ? string.Create(CultureInfo.InvariantCulture, $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL were given up")
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL were given up")
             : "";
         var report = node.History.Describe(OperationKinds.Rejoin, $"{node.Self.Name} {plan.Why}{loss}{kept}", began);
         report = report with
         {
             Outcome = method == RejoinMethod.Impossible ? OperationOutcome.NeedsOperator : OperationOutcome.Succeeded,
             NewPrimary = leader.Node,
-            Steps = [new StepReport(method.ToString().ToLowerInvariant(), StepPhase.Run, node.Self.Name, 0, report.DurationSeconds, method != RejoinMethod.Impossible, plan.Why)],
+            Steps =
+            [
+                new StepReport(
+                    method.ToString().ToLowerInvariant(), StepPhase.Run, node.Self.Name, 0, report.DurationSeconds,
+                    method != RejoinMethod.Impossible, plan.Why)
+            ],
         };
         if (method == RejoinMethod.Impossible)
         {

@@ -29,7 +29,8 @@ internal sealed class NodeSlots
     /// <summary>One look. What fails is logged once, and does not keep the agent from its work.</summary>
     /// <param name="server">The server, which runs.</param>
     /// <param name="leaderSlots">The leader's slots; null when this node leads, or nobody does.</param>
-    public async Task ReconcileAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
+    public async Task ReconcileAsync(
+        PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
         var kept = SlotRule.Kept(_node.Config, _node.Self.Name, server, _givenUp);
         foreach (var node in _node.Config.Nodes.Where(n => n.Name != _node.Self.Name && _node.Config.Rejoin.Slots))
@@ -141,7 +142,8 @@ internal sealed class NodeSlots
         return _node.Server.Settings.SetAsync(new Dictionary<string, string> { ["primary_slot_name"] = own }, cancellationToken);
     }
 
-    private async Task KeepLogicalAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
+    private async Task KeepLogicalAsync(
+        PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
         if (server.Role == NodeRole.Standby && server.Slots.Any(s => s is { Logical: true, Synced: false })
             && await _node.Server.Slots.DropFormerSlotsAsync(cancellationToken) is { Count: > 0 } dropped)
@@ -156,7 +158,8 @@ internal sealed class NodeSlots
         }
 
         if (leaderSlots is null && _marking.IsCompleted
-            && LogicalSlots.Unmarked(_node.Config, server).FirstOrDefault(s => !_marked.TryGetValue(s, out var at) || _node.Time.GetElapsedTime(at) > BetweenMarks) is { } slot)
+            && LogicalSlots.Unmarked(_node.Config, server)
+                .FirstOrDefault(s => !_marked.TryGetValue(s, out var at) || _node.Time.GetElapsedTime(at) > BetweenMarks) is { } slot)
         {
             _marked[slot] = _node.Time.GetTimestamp();
             _marking = MarkAsync(slot, cancellationToken);

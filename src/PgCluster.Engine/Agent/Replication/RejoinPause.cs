@@ -1,8 +1,8 @@
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// How long an agent waits before it tries again to bring its node back: twice as long after each failure in a row. What fails for a reason that stays would else cost a whole copy
-/// of the primary every few seconds. Another leader is another chance.
+/// How long an agent waits before it tries again to bring its node back: twice as long after each failure in a row. What fails for a reason
+/// that stays would else cost a whole copy of the primary every few seconds. Another leader is another chance.
 /// </summary>
 internal sealed class RejoinPause(TimeProvider time)
 {

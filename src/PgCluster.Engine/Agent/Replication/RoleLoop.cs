@@ -7,10 +7,14 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// The role loop of a leader: gives every member the role that <see cref="RolePlanner"/> decides, on record in one transaction that only the leader can do. <see cref="SynchronousPolicyRule"/> then names the
-/// voters, make before break. It works beside the agent's looks and reads the store only when a round is due, so that no look waits for it.
+/// The role loop of a leader: gives every member the role that <see cref="RolePlanner"/> decides, on record in one transaction that only
+/// the leader can do. <see cref="SynchronousPolicyRule"/> then names the voters, make before break. It works beside the agent's looks and
+/// reads the store only when a round is due, so that no look waits for it.
 /// </summary>
-/// <remarks>A node is online when the observers agree that it is healthy and it streams from this leader. A takeover changes nothing at once: who had a role is given <see cref="DownAfter"/> to find the new leader.</remarks>
+/// <remarks>
+/// A node is online when the observers agree that it is healthy and it streams from this leader. A takeover changes nothing at once: who
+/// had a role is given <see cref="DownAfter"/> to find the new leader.
+/// </remarks>
 /// <param name="watch">The roles on record.</param>
 /// <param name="hook">What is run after every round; null for nothing.</param>
 internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleHook? hook) : IDisposable
@@ -73,13 +77,20 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     /// <summary>See <see cref="INodeAgent.AdjustRolesAsync"/>.</summary>
     public async Task<RolePlan> AdjustAsync(RoleAdjustmentRequest asked, CancellationToken cancellationToken)
     {
-        var request = RoleTargets.Of(_node.Config, asked.MaxSteps == 0 ? RoleRounds.MostSteps : asked.MaxSteps) ?? throw new PgClusterException(
-            Reason.InvalidConfiguration, "synchronous.mode is manual, so that the list of synchronous standbys is yours and with it the roles: set it to availability, protection or performance to have them adjusted");
+        var request = RoleTargets.Of(_node.Config, asked.MaxSteps == 0 ? RoleRounds.MostSteps : asked.MaxSteps)
+            ?? throw new PgClusterException(
+                Reason.InvalidConfiguration,
+                "synchronous.mode is manual, so that the list of synchronous standbys is yours and with it the roles: "
+                    + "set it to availability, protection or performance to have them adjusted");
         await _one.WaitAsync(cancellationToken);
         try
         {
             var status = Leading
-                ?? throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} does not lead, or its server does not run: roles are the leader's to adjust") { Target = _node.Self.Name };
+                ?? throw new PgClusterException(
+                    Reason.PlanStale, $"{_node.Self.Name} does not lead, or its server does not run: roles are the leader's to adjust")
+                {
+                    Target = _node.Self.Name
+                };
             var members = await ObserveAsync(status, cancellationToken);
             var plan = await AdjustAsync(status, members, request, asked, cancellationToken);
             if (!asked.PlanOnly)
@@ -121,7 +132,8 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                 return;
             }
 
-            var plan = await AdjustAsync(status, members, request, new RoleAdjustmentRequest { Actor = $"agent of {_node.Self.Name}" }, cancellationToken);
+            var plan = await AdjustAsync(
+                status, members, request, new RoleAdjustmentRequest { Actor = $"agent of {_node.Self.Name}" }, cancellationToken);
             _rounds = RoleRounds.After(members, Now);
             Tell(plan);
             if (!plan.Warnings.SequenceEqual(_warned))
@@ -140,7 +152,10 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     }
 
     /// <summary>The server of this node while it leads with it; null otherwise.</summary>
-    private PostgresStatus? Leading => _node is { Lease.IsHeld: true, Intent.StoppedFor: null, Status: { Role: NodeRole.Primary, State: NodeState.Running } status } ? status : null;
+    private PostgresStatus? Leading =>
+        _node is { Lease.IsHeld: true, Intent.StoppedFor: null, Status: { Role: NodeRole.Primary, State: NodeState.Running } status }
+            ? status
+            : null;
 
     /// <summary>The members as they are now, with the roles on record where anybody has put some there.</summary>
     private async Task<IReadOnlyList<RoleMember>> ObserveAsync(PostgresStatus status, CancellationToken cancellationToken)
@@ -148,7 +163,8 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         var term = _node.Lease.Term;
         if (_term != term)
         {
-            // What is at hand may be older than the leadership, or not there yet: whoever has a role on record must not be taken for one that has yet to come.
+            // What is at hand may be older than the leadership, or not there yet: whoever has a role on record must not be taken for one
+            // that has yet to come.
             watch.Last = await _node.Store.GetRolesAsync(cancellationToken);
             _online.Clear();
             (_term, _rounds) = (term, RoleRounds.None);
@@ -193,9 +209,12 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     private static bool Streams(string node, PostgresStatus status) => status.Standbys.Any(s => s.Name == node && s.State == "streaming");
 
     /// <summary>One round: decides, and puts what was decided on record with its entry in the history.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: this node does not lead any more, or somebody else has changed the roles; nothing was done.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PlanStale"/>: this node does not lead any more, or somebody else has changed the roles; nothing was done.
+    /// </exception>
     private async Task<RolePlan> AdjustAsync(
-        PostgresStatus status, IReadOnlyList<RoleMember> members, RoleRequest request, RoleAdjustmentRequest asked, CancellationToken cancellationToken)
+        PostgresStatus status, IReadOnlyList<RoleMember> members, RoleRequest request, RoleAdjustmentRequest asked,
+        CancellationToken cancellationToken)
     {
         var (began, clock) = (_node.Time.GetUtcNow(), _node.Time.GetTimestamp());
         var entry = await _node.Store.GetAsync(StoreKeys.Roles, cancellationToken);
@@ -218,7 +237,11 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             : null;
         if (commit is not { Succeeded: true })
         {
-            throw new PgClusterException(Reason.PlanStale, $"the roles were not changed: {_node.Self.Name} does not lead any more, or is about to hand over") { Target = _node.Self.Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"the roles were not changed: {_node.Self.Name} does not lead any more, or is about to hand over")
+            {
+                Target = _node.Self.Name
+            };
         }
 
         watch.Last = record;
@@ -233,7 +256,10 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         return plan;
     }
 
-    /// <summary>Runs the hook after a round, and does not wait for it: whatever it does, the next round comes in time. Of the rounds that come while it runs it is told the last.</summary>
+    /// <summary>
+    /// Runs the hook after a round, and does not wait for it: whatever it does, the next round comes in time. Of the rounds that come while
+    /// it runs it is told the last.
+    /// </summary>
     private void Tell(RolePlan plan)
     {
         if (_hook is { } hook)
@@ -288,7 +314,11 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             Certificate = asked.Certificate ?? _node.Store.Author,
             StartedAt = began,
             DurationSeconds = took.TotalSeconds,
-            Steps = [.. plan.Changes.Select(c => new StepReport(c.Degrades ? "degrade" : "assign", StepPhase.Run, c.Node, 0, took.TotalSeconds, true, $"{c.From} -> {c.To}: {c.Why}"))],
+            Steps =
+            [
+                .. plan.Changes.Select(c => new StepReport(
+                    c.Degrades ? "degrade" : "assign", StepPhase.Run, c.Node, 0, took.TotalSeconds, true, $"{c.From} -> {c.To}: {c.Why}"))
+            ],
         };
         return new StoreOperation.Put(StoreKeys.History + report.Id, OperationHistory.ToJson(report));
     }
@@ -312,8 +342,14 @@ internal interface IRoleHook
     Task RunAsync(RolePlan plan, CancellationToken cancellationToken);
 }
 
-/// <summary>When roles are adjusted: once in an interval, and at once when the members are others than the last round saw: another primary, one that came, left, failed, is well again or was barred.</summary>
-/// <remarks>A round is bounded in steps, and what it leaves over is for the next interval: roles that do not come to rest cost one round in an interval and no more.</remarks>
+/// <summary>
+/// When roles are adjusted: once in an interval, and at once when the members are others than the last round saw: another primary, one that
+/// came, left, failed, is well again or was barred.
+/// </summary>
+/// <remarks>
+/// A round is bounded in steps, and what it leaves over is for the next interval: roles that do not come to rest cost one round in an
+/// interval and no more.
+/// </remarks>
 /// <param name="LastAt">When the last round was, by the caller's monotonic clock; null before the first.</param>
 /// <param name="Seen">The members it saw, whatever roles they had.</param>
 internal sealed record RoleRounds(TimeSpan? LastAt, IReadOnlyList<RoleMember> Seen)

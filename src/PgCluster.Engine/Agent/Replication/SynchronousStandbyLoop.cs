@@ -6,7 +6,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Carries out <see cref="SynchronousPolicyRule"/> for a leader, one step a look, and gives a new leader the list it begins with.</summary>
+/// <summary>
+/// Carries out <see cref="SynchronousPolicyRule"/> for a leader, one step a look, and gives a new leader the list it begins with.
+/// </summary>
 /// <param name="config">Its cluster.</param>
 /// <param name="server">Its PostgreSQL.</param>
 /// <param name="store">Where changes go to the history.</param>
@@ -15,7 +17,8 @@ namespace PgCluster.Engine.Agent;
 /// <param name="isVoter">Whether a node is one of those that commits are to wait for.</param>
 /// <param name="isCutOff">Whether most observers fail to reach this node.</param>
 internal sealed partial class SynchronousStandbyLoop(
-    NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy, Func<string, bool> isSuspended,
+    NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy,
+    Func<string, bool> isSuspended,
     Func<string, bool> isVoter, Func<bool> isCutOff, TimeProvider time, ILogger logger)
 {
     private readonly NodeConfig _self = self;
@@ -39,7 +42,8 @@ internal sealed partial class SynchronousStandbyLoop(
             _standbys.Clear();
         }
 
-        // Every process of the server has been told of a new list by the time a look sees it, and may be at its last acknowledgement under the old one.
+        // Every process of the server has been told of a new list by the time a look sees it, and may be at its last acknowledgement under
+        // the old one.
         if (_seen != (server.SynchronousStandbyNames, server.Timeline))
         {
             (_seen, _seenAt, _isAlone, _aloneSince) = ((server.SynchronousStandbyNames, server.Timeline), time.GetTimestamp(), false, null);
@@ -52,7 +56,8 @@ internal sealed partial class SynchronousStandbyLoop(
         }
 
         return SynchronousPolicyRule.Next(new SynchronousSituation(
-            _config.Synchronous, _self.Name, _self.FailureDomain, server, recorded, _aloneSince, _written == server.SynchronousStandbyNames, _standbys.Look(server))
+            _config.Synchronous, _self.Name, _self.FailureDomain, server, recorded, _aloneSince, _written == server.SynchronousStandbyNames,
+            _standbys.Look(server))
         {
             Places = _config.Roles.Voters - 1,
         });
@@ -79,11 +84,13 @@ internal sealed partial class SynchronousStandbyLoop(
     }
 
     /// <summary>
-    /// Gives a standby that is going to be promoted the list it begins to lead with, and says which: every commit it will acknowledge waits for those. In mode manual
-    /// that is the one it has, if it has one.
+    /// Gives a standby that is going to be promoted the list it begins to lead with, and says which: every commit it will acknowledge waits
+    /// for those. In mode manual that is the one it has, if it has one.
     /// </summary>
     /// <param name="before">The standby.</param>
-    /// <param name="ballot">What it takes the leadership by: with votes those who gave one are waited for, without any those whom the observers do not miss.</param>
+    /// <param name="ballot">
+    /// What it takes the leadership by: with votes those who gave one are waited for, without any those whom the observers do not miss.
+    /// </param>
     /// <param name="cancellationToken">Ends it; the list of a standby binds nobody.</param>
     public async Task<SynchronousList> PrepareAsync(PostgresStatus before, ElectionBallot ballot, CancellationToken cancellationToken)
     {
@@ -117,9 +124,12 @@ internal sealed partial class SynchronousStandbyLoop(
             : null;
     }
 
-    /// <summary>The list a new leader begins with. The last leader, which has yet to come back, is waited for only when there are too few others.</summary>
+    /// <summary>
+    /// The list a new leader begins with. The last leader, which has yet to come back, is waited for only when there are too few others.
+    /// </summary>
     internal static SynchronousList First(
-        SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, Func<string, bool> isSuspended, Func<string, bool> isVoter, string? lastLeader)
+        SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, Func<string, bool> isSuspended,
+        Func<string, bool> isVoter, string? lastLeader)
     {
         if (config.Synchronous.Mode == SynchronousMode.Manual)
         {
@@ -135,7 +145,8 @@ internal sealed partial class SynchronousStandbyLoop(
         SynchronousList With(Func<NodeConfig, bool> isWell) => SynchronousPolicyRule.Choose(
             config.Synchronous, self.FailureDomain,
             [.. config.Nodes.Where(n => n.Name != self.Name).Select(n => new SynchronousStandby(
-                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, !n.NoFailover, isWell(n) ? TimeSpan.MaxValue : null, isWell(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
+                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, !n.NoFailover, isWell(n) ? TimeSpan.MaxValue : null,
+                isWell(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
             {
                 IsSuspended = isSuspended(n.Name),
                 IsVoter = isVoter(n.Name) && !IsLost(n),
@@ -143,7 +154,8 @@ internal sealed partial class SynchronousStandbyLoop(
             SynchronousList.None, config.Roles.Voters - 1);
     }
 
-    private async Task RecordAsync(SynchronousList list, string why, DateTimeOffset began, TimeSpan took, CancellationToken cancellationToken)
+    private async Task RecordAsync(
+        SynchronousList list, string why, DateTimeOffset began, TimeSpan took, CancellationToken cancellationToken)
     {
         var isShort = list.Count < _config.Synchronous.Standbys && _config.Synchronous.Mode == SynchronousMode.Availability;
         if (isShort)

@@ -5,7 +5,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Events;
 
-/// <summary>An event as each type of receiver takes it. Reasons and errors are other people's words: they go only where no markup is read.</summary>
+/// <summary>
+/// An event as each type of receiver takes it. Reasons and errors are other people's words: they go only where no markup is read.
+/// </summary>
 internal static class NotificationText
 {
     // Slack refuses a block of more than 3000 characters.
@@ -50,7 +52,8 @@ internal static class NotificationText
         return string.Join('\n', facts.Where(f => !string.IsNullOrEmpty(f.Value)).Select(f => Cut(Line($"{f.Name}: {f.Value}"), 1000)));
     }
 
-    private static string ForSlack(string text) => Quoted(Cut(new StringBuilder(text).Replace("&", "&amp;").Replace("<", "&lt;").Replace(">", "&gt;").ToString(), Longest));
+    private static string ForSlack(string text) =>
+        Quoted(Cut(new StringBuilder(text).Replace("&", "&amp;").Replace("<", "&lt;").Replace(">", "&gt;").ToString(), Longest));
 
     // A TextBlock would read Markdown; a TextRun does not.
     private static string ForTeams(string text, string weight) =>
@@ -60,5 +63,6 @@ internal static class NotificationText
 
     private static string Line(string text) => VisibleText.Of(text.ReplaceLineEndings(" "));
 
-    private static string Cut(string text, int length) => text.Length <= length ? text : text[..(char.IsLowSurrogate(text[length]) ? length - 1 : length)] + "...";
+    private static string Cut(string text, int length) =>
+        text.Length <= length ? text : text[..(char.IsLowSurrogate(text[length]) ? length - 1 : length)] + "...";
 }

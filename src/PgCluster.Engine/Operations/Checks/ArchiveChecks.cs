@@ -30,7 +30,8 @@ internal static class ArchiveChecks
 
         return (Problem(server, options, options.MigrateTimeout), ArchiveRule.CanTakeOver(target.Postgres, server)) switch
         {
-            ({ } problem, true) => new(Name, CheckStatus.Warning, $"{problem}; {target.Name} will archive them after its promotion", Repair),
+            ({ } problem, true) =>
+                new(Name, CheckStatus.Warning, $"{problem}; {target.Name} will archive them after its promotion", Repair),
             ({ } problem, false) => new(Name, CheckStatus.Failed,
                 $"{problem}; {target.Name} cannot archive them: it lacks that WAL, has archive_mode = off, or has an older agent", Repair),
             _ when target.Postgres is { Archive: null } => NotArchiving(target.Name),
@@ -38,7 +39,9 @@ internal static class ArchiveChecks
         };
     }
 
-    /// <summary>For a restart, after which the same server continues to archive. An older agent's shutdown waits for the archiver.</summary>
+    /// <summary>
+    /// For a restart, after which the same server continues to archive. An older agent's shutdown waits for the archiver.
+    /// </summary>
     internal static PreflightCheck BeforeRestart(NodeObservation primary, FailoverConfig options) =>
         primary.Postgres is not { Archive: not null } server ? Archiver(primary, options)
         : Problem(server, options, WaitLimit) is { } problem ? new(Name, CheckStatus.Warning, problem, Repair)
@@ -86,7 +89,8 @@ internal static class ArchiveChecks
 
     private static PreflightCheck Passed(PostgresStatus? server) => new(Name, CheckStatus.Passed, Waiting(server?.ArchiveBacklog ?? 0));
 
-    private static string Waiting(int backlog) => string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments wait for archive_command");
+    private static string Waiting(int backlog) =>
+        string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments wait for archive_command");
 
     private static string? Problem(PostgresStatus? server, FailoverConfig options, TimeSpan waitLimit) => server switch
     {

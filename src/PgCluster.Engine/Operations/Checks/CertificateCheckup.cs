@@ -6,7 +6,9 @@ namespace PgCluster.Engine.Operations;
 /// <param name="Problem">Why it cannot be used; empty when it can.</param>
 internal sealed record CertificateExpiry(string Option, DateTimeOffset At, string Problem);
 
-/// <summary>Says in time that certificates end. Those of a cluster are usually made on one day, and then no agent reaches another.</summary>
+/// <summary>
+/// Says in time that certificates end. Those of a cluster are usually made on one day, and then no agent reaches another.
+/// </summary>
 internal static class CertificateCheckup
 {
     private const string Name = "CertificateExpiry";
@@ -15,7 +17,8 @@ internal static class CertificateCheckup
 
     /// <summary>A check for each that needs somebody, or else one for the first to end.</summary>
     public static IEnumerable<PreflightCheck> Run(IEnumerable<(string Host, CertificateExpiry File)> found, DateTimeOffset now) =>
-        found.OrderBy(f => f.File.At).Select(f => Judge(f.Host, f.File, f.File.At - now)).Where((check, i) => i == 0 || check.Status != CheckStatus.Passed);
+        found.OrderBy(f => f.File.At).Select(f => Judge(f.Host, f.File, f.File.At - now))
+            .Where((check, i) => i == 0 || check.Status != CheckStatus.Passed);
 
     private static PreflightCheck Judge(string host, CertificateExpiry file, TimeSpan left)
     {
@@ -24,7 +27,9 @@ internal static class CertificateCheckup
             ? "add a new CA to that file on every host, then give each a certificate of it"
             : "renew it (New-PgClusterCertificate -Force) and replace the files; PgCluster needs no restart";
         return file.Problem.Length > 0
-            ? new(Name, CheckStatus.Failed, $"{file.Option} of {host} cannot be used: {file.Problem}", "put back files that belong together, readable by the daemon's user: it cannot start with these")
+            ? new(
+                Name, CheckStatus.Failed, $"{file.Option} of {host} cannot be used: {file.Problem}",
+                "put back files that belong together, readable by the daemon's user: it cannot start with these")
             : left > Soon ? new(Name, CheckStatus.Passed, evidence + ", the first of those that were seen")
             : new(Name, left > Urgent ? CheckStatus.Warning : CheckStatus.Failed, evidence, remedy);
     }

@@ -39,7 +39,8 @@ internal sealed record CheckupFacts
     public IReadOnlyDictionary<string, ObservedSettings> Settings { get; init; } = new Dictionary<string, ObservedSettings>();
 
     /// <summary>What this machine finds for <see cref="PoolerAccess.Hosts"/>; no address for a host that it does not know.</summary>
-    public IReadOnlyDictionary<string, IReadOnlyList<IPAddress>> Addresses { get; init; } = new Dictionary<string, IReadOnlyList<IPAddress>>();
+    public IReadOnlyDictionary<string, IReadOnlyList<IPAddress>> Addresses { get; init; } =
+        new Dictionary<string, IReadOnlyList<IPAddress>>();
 
     /// <summary>The configuration's secrets and logs that every user of this machine can read.</summary>
     public IReadOnlyList<string> OpenFiles { get; init; } = [];

@@ -14,14 +14,16 @@ internal static class DataLossBound
     {
         if (view.Primary is not { Postgres: { } server } primary)
         {
-            return new(Name, CheckStatus.Warning, "unknown: no single node runs as the primary", "check again when the cluster has a primary");
+            return new(
+                Name, CheckStatus.Warning, "unknown: no single node runs as the primary", "check again when the cluster has a primary");
         }
 
         var policy = SynchronousPolicyRecord.Parse(primary.Name, server.Timeline, server.SynchronousStandbyNames);
         if (policy.Count == 0 && config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection)
         {
             return new(Name, CheckStatus.Warning,
-                $"none by automatic failover, but commits are on {primary.Name} only, so no standby would replace it", "bring a standby back");
+                $"none by automatic failover, but commits are on {primary.Name} only, so no standby would replace it",
+                "bring a standby back");
         }
 
         var limit = config.HoldsElections

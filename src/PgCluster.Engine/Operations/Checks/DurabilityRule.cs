@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Would every acknowledged commit outlive a loss? For each way a last commit can lie on the synchronous standbys, an election is held among those that are left, by
-/// <see cref="ElectionRule"/> itself: it has to find a winner, and the winner has to have that commit.
+/// Would every acknowledged commit outlive a loss? For each way a last commit can lie on the synchronous standbys, an election is held
+/// among those that are left, by <see cref="ElectionRule"/> itself: it has to find a winner, and the winner has to have that commit.
 /// </summary>
 internal static class DurabilityRule
 {
@@ -22,9 +22,12 @@ internal static class DurabilityRule
     public static IReadOnlyList<DurabilityVerdict> Judge(ClusterView view, ClusterConfig config, DurabilityScope scope)
     {
         var primary = view.Primary
-            ?? throw new PgClusterException(Reason.NoPrimary, "no node runs as the only primary, so nothing can be said about the loss of one");
+            ?? throw new PgClusterException(
+                Reason.NoPrimary, "no node runs as the only primary, so nothing can be said about the loss of one");
         return [.. view.Nodes
-            .GroupBy(n => scope == DurabilityScope.Node || n.Node.FailureDomain.Length == 0 ? n.Name : n.Node.FailureDomain, FailureDomain.Comparer)
+            .GroupBy(
+                n => scope == DurabilityScope.Node || n.Node.FailureDomain.Length == 0 ? n.Name : n.Node.FailureDomain,
+                FailureDomain.Comparer)
             .OrderBy(g => g.Key, StringComparer.Ordinal)
             .Select(g => Judge(view, config, primary, scope, g.Key, [.. g.Select(n => n.Name)]))];
     }
@@ -38,7 +41,8 @@ internal static class DurabilityRule
         var standbys = view.Nodes.Where(n => n.Name != primary.Name).Select(n => n.Name).ToArray();
         var newest = policies.Length == 0 ? [] : policies[0].Members(standbys);
         var w = policies.Length == 0 ? 0 : policies[0].Count;
-        var left = view.Nodes.Where(n => !lost.Contains(n.Name) && n.Postgres is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
+        var left = view.Nodes.Where(
+            n => !lost.Contains(n.Name) && n.Postgres is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
             .Select(n => n.Name).ToArray();
         var verdict = new DurabilityVerdict
         {
@@ -81,7 +85,9 @@ internal static class DurabilityRule
             var election = ElectionRule.Decide(Situation(view, config, primary, left, holders, policies));
             if (election.Winner is not { } winner || !holders.Contains(election.Source?.Name ?? winner, StringComparer.OrdinalIgnoreCase))
             {
-                var commit = holders.Count == 0 ? "a commit that no standby has yet" : $"a commit that {string.Join(" and ", holders)} acknowledged and nobody else has";
+                var commit = holders.Count == 0
+                    ? "a commit that no standby has yet"
+                    : $"a commit that {string.Join(" and ", holders)} acknowledged and nobody else has";
                 return verdict with
                 {
                     Survives = false,
@@ -90,7 +96,10 @@ internal static class DurabilityRule
                         ? $"{commit} is lost: {without} becomes the primary without it"
                         : left.Length == 0 ? $"{commit}: no standby is left that could take over"
                         : !election.Candidates.Any(c => left.Contains(c.Node)) ? $"{commit}: no node may take over ({election.Evidence})"
-                        : $"{commit}: no node may take over (" + string.Join("; ", election.Candidates.Where(c => left.Contains(c.Node)).Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")) + ")",
+                        : $"{commit}: no node may take over ("
+                            + string.Join("; ", election.Candidates.Where(c => left.Contains(c.Node))
+                                .Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"))
+                            + ")",
                     Advice = Advise(verdict, config, name, lost, standbys, left),
                 };
             }
@@ -104,22 +113,30 @@ internal static class DurabilityRule
             Primary = winners.Count == 1 ? winners.Single() : null,
             Evidence = string.Create(
                 CultureInfo.InvariantCulture,
-                $"a commit is on {w} of {string.Join(", ", newest)}; {verdict.Votes.Count} of them are left to vote and {verdict.R} are needed: wherever it lies, {string.Join(" or ", winners.Order(StringComparer.Ordinal))} has it and takes over"),
+                $"a commit is on {w} of {string.Join(", ", newest)}; {verdict.Votes.Count} of them are left to vote and {verdict.R} are "
+                    + $"needed: wherever it lies, {string.Join(" or ", winners.Order(StringComparer.Ordinal))} has it and takes over"),
         };
     }
 
     /// <summary>True for a policy that a promotion has ended, when every running standby has all of its commits.</summary>
     private static bool IsEverywhere(SynchronousPolicyRecord policy, ClusterView view) =>
-        policy.EndsAt is { } end && view.Nodes.Select(n => n.Postgres).Where(CommitQuorum.IsStandby).All(s => WalPosition.Of(s!).Contains(end));
+        policy.EndsAt is { } end
+        && view.Nodes.Select(n => n.Postgres).Where(CommitQuorum.IsStandby).All(s => WalPosition.Of(s!).Contains(end));
 
-    /// <summary>Every smallest set of standbys on which an acknowledged commit can be under one of the policies in force; the empty one where nobody is waited for.</summary>
+    /// <summary>
+    /// Every smallest set of standbys on which an acknowledged commit can be under one of the policies in force; the empty one where nobody
+    /// is waited for.
+    /// </summary>
     private static IEnumerable<IReadOnlyList<string>> Holders(SynchronousPolicyRecord[] policies, string[] standbys) =>
         policies.Length == 0 ? [[]] : policies.SelectMany(p => Choices(p.Members(standbys), p.Count));
 
     private static IEnumerable<IReadOnlyList<string>> Choices(IReadOnlyList<string> of, int count) =>
         count == 0 ? [[]]
         : of.Count < count ? []
-        : [.. Choices([.. of.Skip(1)], count - 1).Select(rest => (IReadOnlyList<string>)[of[0], .. rest]), .. Choices([.. of.Skip(1)], count)];
+        : [
+            .. Choices([.. of.Skip(1)], count - 1).Select(rest => (IReadOnlyList<string>)[of[0], .. rest]),
+            .. Choices([.. of.Skip(1)], count)
+        ];
 
     private static ElectionSituation Situation(
         ClusterView view, ClusterConfig config, NodeObservation primary, string[] left, IReadOnlyList<string> holders,
@@ -127,9 +144,15 @@ internal static class DurabilityRule
         [.. view.Nodes.Select(n => new ElectionNode(
             n.Name, n.Node.FailureDomain, n.Node.Weight,
             left.Contains(n.Name)
-                ? n.Postgres! with { State = NodeState.NotStreaming, Timeline = primary.Node.Timeline, Lsn = holders.Contains(n.Name, StringComparer.OrdinalIgnoreCase) ? With : Without }
+                ? n.Postgres! with
+                {
+                    State = NodeState.NotStreaming,
+                    Timeline = primary.Node.Timeline,
+                    Lsn = holders.Contains(n.Name, StringComparer.OrdinalIgnoreCase) ? With : Without
+                }
                 : null,
-            "it is lost too, or its agent does not answer", n.Node.NoFailover ? "is marked no_failover" : n.Node.Suspended is { } suspended ? $"is {suspended}" : null))],
+            "it is lost too, or its agent does not answer",
+            n.Node.NoFailover ? "is marked no_failover" : n.Node.Suspended is { } suspended ? $"is {suspended}" : null))],
         new LastLeader(primary.Name, primary.Node.Timeline, "", With),
         policies.Length == 0 ? view.Synchronous : Enumerable.Reverse(policies).Aggregate(
             (SynchronousPolicyRecord?)null, (previous, policy) => policy with { Previous = previous, EndsAt = null }),
@@ -157,7 +180,8 @@ internal static class DurabilityRule
         }
 
         return lost.Count > 1 && verdict.Votes.Count < verdict.R
-            ? $"let commits wait for standbys outside {name} (synchronous.mode other than manual prefers those), or for more of them (synchronous.standbys)"
+            ? $"let commits wait for standbys outside {name} (synchronous.mode other than manual prefers those), "
+                + $"or for more of them (synchronous.standbys)"
             : "look at the nodes that are left: what the evidence says of them is in the way";
     }
 }

@@ -4,7 +4,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Turns the nodes' <see cref="NodeInspection"/>s into checks. A node that was not inspected gives a warning, never a pass.</summary>
+/// <summary>
+/// Turns the nodes' <see cref="NodeInspection"/>s into checks. A node that was not inspected gives a warning, never a pass.
+/// </summary>
 internal static class InspectionChecks
 {
     private const string Files = "ConfigurationFiles";
@@ -20,7 +22,9 @@ internal static class InspectionChecks
         .. NextStarts(view), .. view.Nodes.SelectMany(n => ReplacedProgram(view, n)), .. VersionChecks.Run(view),
     ];
 
-    /// <summary>The checks of a planned failover: the old primary has to start, and every other node has to reload and follow the target.</summary>
+    /// <summary>
+    /// The checks of a planned failover: the old primary has to start, and every other node has to reload and follow the target.
+    /// </summary>
     /// <param name="target">The node to promote; null when there is none.</param>
     public static IEnumerable<PreflightCheck> OfFailover(ClusterView view, string? target, bool force) => view.Nodes
         .GroupBy(n => force || (n.Node.Suspended is not null && !n.IsRunningPrimary))
@@ -44,13 +48,15 @@ internal static class InspectionChecks
         return [.. NextStartChecks.Run(nodes, CheckStatus.Failed), .. NextStartChecks.Keepers(nodes)];
     }
 
-    private static IEnumerable<PreflightCheck> ReplacedProgram(ClusterView view, NodeObservation node) => (node.Postgres?.PendingSettings ?? [])
-        .Where(setting => setting.Name == PendingSetting.Program)
-        .Select(program => new PreflightCheck("PendingRestart", CheckStatus.Warning,
-            $"{node.Name} still runs PostgreSQL {program.Value}, whose program was replaced on disk by {program.NewValue ?? "an unknown version"}",
-            view.Manager.Has(ManagerCapability.ServerControl)
-                ? "Restart-PgClusterNode -PendingRestart"
-                : "restart the server through its cluster manager"));
+    private static IEnumerable<PreflightCheck> ReplacedProgram(ClusterView view, NodeObservation node) =>
+        (node.Postgres?.PendingSettings ?? [])
+            .Where(setting => setting.Name == PendingSetting.Program)
+            .Select(program => new PreflightCheck("PendingRestart", CheckStatus.Warning,
+                $"{node.Name} still runs PostgreSQL {program.Value}, whose program was replaced on disk by "
+                    + $"{program.NewValue ?? "an unknown version"}",
+                view.Manager.Has(ManagerCapability.ServerControl)
+                    ? "Restart-PgClusterNode -PendingRestart"
+                    : "restart the server through its cluster manager"));
 
     private static List<PreflightCheck> Connections(ClusterView view, IEnumerable<NodeObservation> nodes, string? target)
     {
@@ -65,14 +71,18 @@ internal static class InspectionChecks
     private static List<PreflightCheck> DiskSpace(IEnumerable<NodeObservation> nodes) =>
         Judge(Space, nodes, SpaceOf, names => $"the data and WAL file systems of {names} are at least {MinimumFreePercent}% free");
 
-    /// <summary>The problems of each running node, or one passed check for all of them. Other checks report a server that is down.</summary>
+    /// <summary>
+    /// The problems of each running node, or one passed check for all of them. Other checks report a server that is down.
+    /// </summary>
     private static List<PreflightCheck> Judge(
-        string name, IEnumerable<NodeObservation> nodes, Func<string, NodeInspection, IEnumerable<PreflightCheck>> problems, Func<string, string> passed)
+        string name, IEnumerable<NodeObservation> nodes, Func<string, NodeInspection, IEnumerable<PreflightCheck>> problems,
+        Func<string, string> passed)
     {
         var running = nodes.Where(n => n.AcceptsConnections).ToArray();
         var checks = running.SelectMany(n => n.Inspection is { } inspection
             ? problems(n.Name, inspection)
-            : [new(name, CheckStatus.Warning, $"{n.Name} was not checked: {n.InspectionError ?? "its agent was not asked"}", AskAgain)]).ToList();
+            : [new(name, CheckStatus.Warning, $"{n.Name} was not checked: {n.InspectionError ?? "its agent was not asked"}", AskAgain)])
+            .ToList();
         return checks.Count > 0 || running.Length == 0
             ? checks
             : [new(name, CheckStatus.Passed, passed(string.Join(", ", running.Select(n => n.Name))))];
@@ -90,7 +100,8 @@ internal static class InspectionChecks
         if (inspection.ConfigurationUnread is { } why)
         {
             yield return new(Files, CheckStatus.Warning, $"the configuration files of {node} were not checked completely: {why}",
-                "the agent's role must be able to read pg_file_settings and pg_hba_file_rules; docs/operations.md has the GRANT statements");
+                "the agent's role must be able to read pg_file_settings and pg_hba_file_rules; "
+                    + "docs/operations.md has the GRANT statements");
         }
     }
 
@@ -98,7 +109,8 @@ internal static class InspectionChecks
         .Where(trial => trial.Error is not null)
         .Select(trial => trial.Tried
             ? new PreflightCheck(Connection, CheckStatus.Failed, $"{node} could not stream from {trial.Node}: {trial.Error}",
-                $"check pg_hba.conf and the certificate of {trial.Node}, and the password file and CA of {node}", Reason.InvalidConfiguration)
+                $"check pg_hba.conf and the certificate of {trial.Node}, and the password file and CA of {node}",
+                Reason.InvalidConfiguration)
             : new(Connection, CheckStatus.Warning, $"the connection from {node} to {trial.Node} was not tried: {trial.Error}",
                 $"try it on {node} as the server's user: psql 'host=… user=… replication=true' -c IDENTIFY_SYSTEM"));
 
@@ -107,6 +119,9 @@ internal static class InspectionChecks
         .DistinctBy(f => f.Size)
         .Select(f => new PreflightCheck(Space, CheckStatus.Warning, f.Size == 0
             ? $"{node}: the free space of {f.Directory} could not be read"
-            : string.Create(CultureInfo.InvariantCulture, $"{node}: the file system of {f.Directory} has {f.Available >> 20} of {f.Size >> 20} MiB free"),
-            "free some space, and look for inactive replication slots or a failing archive_command: PostgreSQL stops when it cannot write WAL"));
+            : string.Create(
+                CultureInfo.InvariantCulture,
+                $"{node}: the file system of {f.Directory} has {f.Available >> 20} of {f.Size >> 20} MiB free"),
+            "free some space, and look for inactive replication slots or a failing archive_command: "
+                + "PostgreSQL stops when it cannot write WAL"));
 }

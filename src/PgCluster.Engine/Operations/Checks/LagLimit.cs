@@ -12,7 +12,9 @@ internal sealed record LagLimit(long? Bytes, TimeSpan? Time)
         [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40), ("kB", 10), ("MB", 20), ("GB", 30), ("TB", 40), ("B", 0), ("", 0)];
 
     /// <summary>What is accepted, in words.</summary>
-    public static string Expected => "a size such as 16MB (B, kB, MB, GB, TB as PostgreSQL means them, 1024 to the next; no unit for bytes) or a duration such as 5s or 500ms";
+    public static string Expected =>
+        "a size such as 16MB (B, kB, MB, GB, TB as PostgreSQL means them, 1024 to the next; no unit for bytes) or a duration such "
+            + "as 5s or 500ms";
 
     /// <summary>Reads a limit; null when the text is none.</summary>
     /// <param name="text">For example 16MB, 1048576, 5s.</param>
@@ -34,7 +36,9 @@ internal sealed record LagLimit(long? Bytes, TimeSpan? Time)
         Time is { } time ? end.SecondsBehind(standby) <= time.TotalSeconds : end.BytesBehind(standby) <= Bytes;
 }
 
-/// <summary>How far a cluster's WAL goes, as one observer knows it: what a standby's lag is counted from, also while the primary is away.</summary>
+/// <summary>
+/// How far a cluster's WAL goes, as one observer knows it: what a standby's lag is counted from, also while the primary is away.
+/// </summary>
 /// <param name="HasPrimary">True while a server runs as a primary.</param>
 /// <param name="Timeline">Without a primary, the newest timeline that a standby has; else 0.</param>
 /// <param name="Lsn">Where the primary writes; without one, how far it is known to have written. Null when nobody can say.</param>
@@ -54,20 +58,27 @@ internal sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
         // What a standby has received was written, also after the leader's last word.
         var standbys = servers.Where(s => s is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming }).ToArray();
         var timeline = standbys.Select(s => s.Timeline).DefaultIfEmpty().Max();
-        return new(false, timeline, standbys.Where(s => s.Timeline == timeline).Select(s => s.Lsn).Append(last?.Timeline >= timeline ? last.Lsn : null).Max());
+        return new(
+            false, timeline,
+            standbys.Where(s => s.Timeline == timeline).Select(s => s.Lsn).Append(last?.Timeline >= timeline ? last.Lsn : null).Max());
     }
 
     /// <summary>
-    /// Whether a standby may serve reads that ask for no limit: one that does not stream falls further behind while somebody writes, and not while nobody does.
+    /// Whether a standby may serve reads that ask for no limit: one that does not stream falls further behind while somebody writes, and
+    /// not while nobody does.
     /// </summary>
-    public bool Serves(PostgresStatus standby) => standby.State == NodeState.Running || (standby.State == NodeState.NotStreaming && !HasPrimary && standby.Timeline >= Timeline);
+    public bool Serves(PostgresStatus standby) =>
+        standby.State == NodeState.Running || (standby.State == NodeState.NotStreaming && !HasPrimary && standby.Timeline >= Timeline);
 
     /// <summary>Bytes of WAL that the standby has not replayed; null when unknown.</summary>
     public long? BytesBehind(PostgresStatus standby) =>
-        Lsn is { } end && standby.Timeline >= Timeline && (standby.ReplayLsn ?? standby.Lsn) is { } replayed ? replayed.BytesBehind(end) : null;
+        Lsn is { } end && standby.Timeline >= Timeline && (standby.ReplayLsn ?? standby.Lsn) is { } replayed
+            ? replayed.BytesBehind(end)
+            : null;
 
     /// <summary>Seconds that its replay is behind; null when unknown.</summary>
-    public double? SecondsBehind(PostgresStatus standby) => standby.ReplayLagSeconds ?? (!HasPrimary && BytesBehind(standby) == 0 ? 0 : null);
+    public double? SecondsBehind(PostgresStatus standby) =>
+        standby.ReplayLagSeconds ?? (!HasPrimary && BytesBehind(standby) == 0 ? 0 : null);
 
     /// <summary>A node with its lag, also where that cannot be counted from a primary.</summary>
     public ClusterNode Measure(NodeObservation node) => !HasPrimary && node.Postgres is { Role: NodeRole.Standby } standby

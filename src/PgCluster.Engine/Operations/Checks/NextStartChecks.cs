@@ -21,7 +21,9 @@ internal static class NextStartChecks
         [
             .. Judge(CanStart, nodes, StartOf, names => $"the agents of {names} can start their servers with the files that are in use"),
             .. Judge(AtBoot, hosts, (node, units) => BootOf(node, units, armed), names => $"the agent's unit is enabled on {names}"),
-            .. Judge(OneStarter, hosts, (node, units) => StartersOf(node, units, armed), names => $"only the agent starts PostgreSQL on {names}"),
+            .. Judge(
+                OneStarter, hosts, (node, units) => StartersOf(node, units, armed),
+                names => $"only the agent starts PostgreSQL on {names}"),
         ];
     }
 
@@ -32,7 +34,8 @@ internal static class NextStartChecks
     /// <summary>Only what is known to keep the server down: for an operation that is about to stop it.</summary>
     public static IEnumerable<PreflightCheck> Obstacles(string node, NextStart? start) => (start?.Obstacles ?? []).Select(obstacle =>
         new PreflightCheck(CanStart, CheckStatus.Failed, $"the agent of {node} could not start its server: {obstacle}",
-            $"correct that, or set config_file, log_file or port of {node} in its cluster.toml and reload the agent", Reason.InvalidConfiguration));
+            $"correct that, or set config_file, log_file or port of {node} in its cluster.toml and reload the agent",
+            Reason.InvalidConfiguration));
 
     /// <summary>The warning for a service that still acts when its server ends.</summary>
     public static PreflightCheck KeptBy(string node, string unit) => new(LetsGo, CheckStatus.Warning,
@@ -43,10 +46,13 @@ internal static class NextStartChecks
         [.. nodes.Where(n => n.Start?.Units is not null).Select(n => (n.Name, n.Start!.Units!))];
 
     private static List<PreflightCheck> Judge<T>(
-        string name, IReadOnlyList<(string Name, T Facts)> nodes, Func<string, T, IEnumerable<PreflightCheck>> problems, Func<string, string> passed)
+        string name, IReadOnlyList<(string Name, T Facts)> nodes, Func<string, T, IEnumerable<PreflightCheck>> problems,
+        Func<string, string> passed)
     {
         var checks = nodes.SelectMany(n => problems(n.Name, n.Facts)).ToList();
-        return checks.Count > 0 || nodes.Count == 0 ? checks : [new(name, CheckStatus.Passed, passed(string.Join(", ", nodes.Select(n => n.Name))))];
+        return checks.Count > 0 || nodes.Count == 0
+            ? checks
+            : [new(name, CheckStatus.Passed, passed(string.Join(", ", nodes.Select(n => n.Name))))];
     }
 
     private static IEnumerable<PreflightCheck> StartOf(string node, NextStart? start) =>
@@ -88,7 +94,8 @@ internal static class NextStartChecks
 
         foreach (var other in (units.Others ?? []).Where(unit => unit is { Enabled: true, Masked: false }))
         {
-            yield return new(OneStarter, armed, $"{other.Name} is enabled on {node}, and starts its server at boot without the leader lease",
+            yield return new(
+                OneStarter, armed, $"{other.Name} is enabled on {node}, and starts its server at boot without the leader lease",
                 Disarm(node, other.Name), Reason.InvalidConfiguration);
         }
     }
@@ -108,7 +115,9 @@ internal static class NextStartChecks
     };
 
     private static PreflightCheck Unknown(string check, string node, HostUnits units) =>
-        new(check, CheckStatus.Warning, $"systemd on {node} could not be asked: {units.Unread}", "systemctl show has to work for the agent's user");
+        new(
+            check, CheckStatus.Warning, $"systemd on {node} could not be asked: {units.Unread}",
+            "systemctl show has to work for the agent's user");
 
     private static string Setup(string node) => $"run pgcluster host setup as root on {node}";
 

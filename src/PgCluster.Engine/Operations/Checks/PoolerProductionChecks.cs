@@ -36,7 +36,9 @@ internal static class PoolerProductionChecks
         return Check(
             "PreparedStatements",
             poolers,
-            pooler => pooler.Settings!.MaxPreparedStatements is null ? null : CanKeep(pooler) && !ConnectionAdvice.KeepsPreparedStatements(pooler),
+            pooler => pooler.Settings!.MaxPreparedStatements is null
+                ? null
+                : CanKeep(pooler) && !ConnectionAdvice.KeepsPreparedStatements(pooler),
             "max_prepared_statements is 0; JDBC, psycopg and asyncpg prepare statements by default, which fails in a transaction pool",
             "set max_prepared_statements = 200 in the template",
             tooOld.Length == 0

@@ -5,12 +5,14 @@ using PgCluster.Engine.Health;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// What a node lacks until it is ready: its agent answers, its PostgreSQL runs in the role that the cluster gives it, a standby streams from the primary on its timeline, it is in service,
-/// and the observers agree that it is well. Pure: everything it knows is in the look.
+/// What a node lacks until it is ready: its agent answers, its PostgreSQL runs in the role that the cluster gives it, a standby streams
+/// from the primary on its timeline, it is in service, and the observers agree that it is well. Pure: everything it knows is in the look.
 /// </summary>
 internal static class ReadinessRule
 {
-    /// <summary>What it lacks, each in words; none when it is what is asked for. What follows from something else that is missing is not said.</summary>
+    /// <summary>
+    /// What it lacks, each in words; none when it is what is asked for. What follows from something else that is missing is not said.
+    /// </summary>
     /// <param name="look">What was found.</param>
     /// <param name="condition">What it is to be.</param>
     public static NodeReadiness Judge(ReadinessSnapshot look, string name, NodeCondition condition)
@@ -69,7 +71,8 @@ internal static class ReadinessRule
         (_, null) => look.View.Store.HasQuorum ? "what the observers see is not known" : null,
         (_, { } consensus) => consensus.Of(node.Name) is { IsHealthy: false } verdict
             ? string.Create(
-                CultureInfo.InvariantCulture, $"{verdict.HealthyVotes} of {consensus.Voters.Count} observers see it well, and {verdict.Needed} are needed")
+                CultureInfo.InvariantCulture,
+                $"{verdict.HealthyVotes} of {consensus.Voters.Count} observers see it well, and {verdict.Needed} are needed")
             : null,
     };
 

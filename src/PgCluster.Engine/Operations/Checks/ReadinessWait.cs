@@ -18,14 +18,18 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
     /// <param name="condition">What for.</param>
     /// <param name="timeout">How long: 1 ms to <see cref="Longest"/>.</param>
     /// <param name="looked">Told after each look what each node lacks.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotReady"/>, <see cref="Reason.NodeNotFound"/> or <see cref="Reason.InvalidArgument"/>.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.NodeNotReady"/>, <see cref="Reason.NodeNotFound"/> or <see cref="Reason.InvalidArgument"/>.
+    /// </exception>
     public async Task<ClusterView> RunAsync(
-        IReadOnlyCollection<string>? names, NodeCondition condition, TimeSpan timeout, Action<IReadOnlyList<NodeReadiness>> looked, CancellationToken cancellationToken)
+        IReadOnlyCollection<string>? names, NodeCondition condition, TimeSpan timeout, Action<IReadOnlyList<NodeReadiness>> looked,
+        CancellationToken cancellationToken)
     {
         if (timeout < Shortest || timeout > Longest)
         {
             throw new PgClusterException(Reason.InvalidArgument, string.Create(
-                CultureInfo.InvariantCulture, $"nodes can be waited for 1 ms to {Longest.TotalDays} days, not for {timeout.TotalSeconds:0.#######} s"));
+                CultureInfo.InvariantCulture,
+                $"nodes can be waited for 1 ms to {Longest.TotalDays} days, not for {timeout.TotalSeconds:0.#######} s"));
         }
 
         using var budget = new TimeLimit(timeout, time, cancellationToken);
@@ -64,7 +68,8 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
     {
         var all = view.Nodes.Select(n => n.Name).ToArray();
         return names?.FirstOrDefault(n => !all.Contains(n, StringComparer.Ordinal)) is { } unknown
-            ? throw new PgClusterException(Reason.NodeNotFound, $"no node is named {unknown}; there are {string.Join(", ", all)}") { Target = unknown }
+            ? throw new PgClusterException(
+                Reason.NodeNotFound, $"no node is named {unknown}; there are {string.Join(", ", all)}") { Target = unknown }
             : names ?? all;
     }
 
@@ -72,6 +77,9 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
     {
         var missing = last?.Where(n => !n.IsReady).ToArray();
         var what = missing is null ? silence : string.Join("; ", missing.Select(n => n.ToString()));
-        return new PgClusterException(Reason.NodeNotReady, $"not ready within {DurationText.Format(timeout)}: {what}") { Target = missing is [var only] ? only.Name : null };
+        return new PgClusterException(Reason.NodeNotReady, $"not ready within {DurationText.Format(timeout)}: {what}")
+        {
+            Target = missing is [var only] ? only.Name : null
+        };
     }
 }

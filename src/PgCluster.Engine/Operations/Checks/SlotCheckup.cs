@@ -44,7 +44,8 @@ internal static class SlotCheckup
     /// <summary>Nothing while no slot has an xmin.</summary>
     private static IEnumerable<PreflightCheck> Horizon(ClusterView view)
     {
-        var held = view.Nodes.SelectMany(n => (n.Postgres?.Slots ?? []).Where(s => s.XminAge is not null).Select(s => (Node: n.Name, Slot: s)))
+        var held = view.Nodes.SelectMany(
+            n => (n.Postgres?.Slots ?? []).Where(s => s.XminAge is not null).Select(s => (Node: n.Name, Slot: s)))
             .OrderByDescending(h => h.Slot.XminAge).ToArray();
         if (held.Length == 0)
         {
@@ -59,7 +60,8 @@ internal static class SlotCheckup
                 + "or consumer, or drop the slot, which also releases its WAL");
 
         static string Describe((string Node, ReplicationSlot Slot) h) => string.Create(
-            CultureInfo.InvariantCulture, $"{h.Slot.Name} on {h.Node} ({(h.Slot.Active ? "active" : "idle")}, {h.Slot.XminAge} transactions)");
+            CultureInfo.InvariantCulture,
+            $"{h.Slot.Name} on {h.Node} ({(h.Slot.Active ? "active" : "idle")}, {h.Slot.XminAge} transactions)");
     }
 
     private static IEnumerable<PreflightCheck> External(ClusterView view, PostgresStatus primary)
@@ -77,15 +79,20 @@ internal static class SlotCheckup
     }
 
     /// <summary>Of those that the agents keep themselves they bound what is kept (rejoin.slot_wal_limit).</summary>
-    private static PreflightCheck Retention(string name, PostgresStatus server) => (server.Slots.Count(s => s.Logical || !IsOurs(s)), server.SlotWalKeepMegabytes) switch
-    {
-        (0, _) => new("SlotRetention", CheckStatus.Passed, "no slot of others keeps WAL"),
-        (_, null) => new("SlotRetention", CheckStatus.Warning, "the agent does not say how much WAL slots may keep", "use an agent of this version"),
-        (var others, < 0) => new("SlotRetention", CheckStatus.Warning,
-            string.Create(CultureInfo.InvariantCulture, $"{others} slots of {name} may keep WAL until the disk is full (max_slot_wal_keep_size = -1)"),
-            "set max_slot_wal_keep_size to what the disk can spare"),
-        (_, var limit) => new("SlotRetention", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"slots keep at most {limit} MiB of WAL")),
-    };
+    private static PreflightCheck Retention(string name, PostgresStatus server) =>
+        (server.Slots.Count(s => s.Logical || !IsOurs(s)), server.SlotWalKeepMegabytes) switch
+        {
+            (0, _) => new("SlotRetention", CheckStatus.Passed, "no slot of others keeps WAL"),
+            (_, null) => new(
+                "SlotRetention", CheckStatus.Warning, "the agent does not say how much WAL slots may keep", "use an agent of this version"),
+            (var others, < 0) => new("SlotRetention", CheckStatus.Warning,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{others} slots of {name} may keep WAL until the disk is full (max_slot_wal_keep_size = -1)"),
+                "set max_slot_wal_keep_size to what the disk can spare"),
+            (_, var limit) => new(
+                "SlotRetention", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"slots keep at most {limit} MiB of WAL")),
+        };
 
     /// <summary>A slot of a standby that nobody uses keeps its WAL until the disk is full, or until its limit.</summary>
     private static PreflightCheck? Forgotten(string name, PostgresStatus standby, IReadOnlyList<string> declared)
@@ -108,10 +115,15 @@ internal static class SlotCheckup
         return missing.Length == 0
             ? new("LogicalSlots", CheckStatus.Passed, "every standby has a copy of each logical slot")
             : new("LogicalSlots", CheckStatus.Warning,
-                $"logical slots that would be lost with a failover: {string.Join("; ", missing.Select(n => $"to {n.Name} {string.Join(", ", n.Lost)}"))}",
+                $"logical slots that would be lost with a failover: "
+                    + $"{string.Join("; ", missing.Select(n => $"to {n.Name} {string.Join(", ", n.Lost)}"))}",
                 LogicalSlots.CanBeCopied(primary)
-                    ? "a standby has its copy a while after the consumer has read on; where it gets none, see the server's log there for what slot synchronisation lacks"
-                    : string.Create(CultureInfo.InvariantCulture, $"their consumers have to begin anew after a failover: standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
+                    ? "a standby has its copy a while after the consumer has read on; where it gets none, see the server's log there for "
+                        + "what slot synchronisation lacks"
+                    : string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"their consumers have to begin anew after a failover: "
+                            + $"standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
     }
 
     private static bool IsOurs(ReplicationSlot slot) => SlotName.IsOurs(slot.Name);

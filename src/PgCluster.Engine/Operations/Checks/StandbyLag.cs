@@ -52,7 +52,9 @@ internal sealed class StandbyLag(TimeProvider time)
         }
     }
 
-    /// <summary>The position to count this standby's lag from. It is unknown for a standby that is ahead, whose WAL is not the primary's.</summary>
+    /// <summary>
+    /// The position to count this standby's lag from. It is unknown for a standby that is ahead, whose WAL is not the primary's.
+    /// </summary>
     public WalEnd Reference(WalEnd end) => _isAhead ? end with { Lsn = null } : end;
 
     /// <summary>The status with its <see cref="PostgresStatus.ReplayLagSeconds"/> measured against the primary.</summary>

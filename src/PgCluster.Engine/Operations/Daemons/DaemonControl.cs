@@ -15,7 +15,10 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
 
     /// <summary>Lets a daemon start its successor, or shows that it could.</summary>
     /// <param name="order">Upgrade or rehearse.</param>
-    /// <returns>The process that was started: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a rehearsal.</returns>
+    /// <returns>
+    /// The process that was started: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a
+    /// rehearsal.
+    /// </returns>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it came to nothing, and the daemon goes on.</exception>
     public async Task<ClusterDaemon> StartSuccessorAsync(SeenDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
     {
@@ -25,12 +28,19 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         var told = time.GetTimestamp();
         while (true)
         {
-            var now = (await observer.ObserveAsync(cancellationToken)).Sightings.Select(s => s.Daemon).Where(d => d.Machine == daemon.Machine && d.Name == daemon.Name).ToArray();
+            var now = (await observer.ObserveAsync(cancellationToken)).Sightings.Select(s => s.Daemon)
+                .Where(d => d.Machine == daemon.Machine && d.Name == daemon.Name).ToArray();
             var others = now.Where(d => !before.Any(b => b.Daemon.IsSameProcessAs(d))).ToArray();
-            if (others.FirstOrDefault(d => d.StartedBy == daemon.Pid && d.State is DaemonState.Running or DaemonState.Failed or DaemonState.Rehearsed) is { } successor)
+            if (others.FirstOrDefault(d => d.StartedBy == daemon.Pid
+                && d.State is DaemonState.Running or DaemonState.Failed or DaemonState.Rehearsed) is { } successor)
             {
                 return successor.State == wanted ? successor : throw new PgClusterException(
-                    Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {successor.Pid}, started to replace {daemon.Name}, ended: {successor.Error ?? $"it is {successor.State}"}")) { Target = daemon.Name };
+                    Reason.PlanStale, string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"pid {successor.Pid}, started to replace {daemon.Name}, ended: {successor.Error ?? $"it is {successor.State}"}"))
+                {
+                    Target = daemon.Name
+                };
             }
 
             // A service manager that was not told of the successor has started one more, which has followed that.
@@ -40,7 +50,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
             }
 
             // What it says may be about what it was told before, until it has heard this.
-            if (now.FirstOrDefault(d => d.IsSameProcessAs(daemon))?.Error is { } refused && (refused != daemon.Error || time.GetElapsedTime(told) > ToAnswer))
+            if (now.FirstOrDefault(d => d.IsSameProcessAs(daemon))?.Error is { } refused
+                && (refused != daemon.Error || time.GetElapsedTime(told) > ToAnswer))
             {
                 throw new PgClusterException(Reason.PlanStale, $"{daemon.Name} did not do it: {refused}") { Target = daemon.Name };
             }
@@ -75,7 +86,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
     }
 
     /// <summary>The daemons that anybody tells of, and who did not answer, in words.</summary>
-    public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> ListAsync(CancellationToken cancellationToken)
+    public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> ListAsync(
+        CancellationToken cancellationToken)
     {
         var census = await observer.ObserveAsync(cancellationToken);
         return ([.. census.Sightings.Select(s => s.Daemon).Where(d => d.State != DaemonState.Rehearsed)], census.Silent);
@@ -87,11 +99,16 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         var began = time.GetTimestamp();
         using var budget = new TimeLimit(ToReplace, time, cancellationToken);
         DaemonRehearsal Result(bool succeeded, string version, string detail) =>
-            new(daemon.Cluster, daemon.Name, daemon.Machine, succeeded, daemon.Version, version, time.GetElapsedTime(began).TotalMilliseconds, detail);
+            new(
+                daemon.Cluster, daemon.Name, daemon.Machine, succeeded, daemon.Version, version,
+                time.GetElapsedTime(began).TotalMilliseconds, detail);
         try
         {
-            var successor = await StartSuccessorAsync(await FindAsync(daemon, budget.Token), new DaemonOrder(DaemonOrderKind.Rehearse), budget.Token);
-            return Result(true, successor.Version, $"it could take over {(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}");
+            var successor = await StartSuccessorAsync(
+                await FindAsync(daemon, budget.Token), new DaemonOrder(DaemonOrderKind.Rehearse), budget.Token);
+            return Result(
+                true, successor.Version,
+                $"it could take over {(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}");
         }
         catch (PgClusterException e)
         {
@@ -99,7 +116,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return Result(false, "", string.Create(CultureInfo.InvariantCulture, $"it had not come to an end after {ToReplace.TotalSeconds:0} s"));
+            return Result(
+                false, "", string.Create(CultureInfo.InvariantCulture, $"it had not come to an end after {ToReplace.TotalSeconds:0} s"));
         }
     }
 
@@ -107,23 +125,35 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
     /// <param name="drain">How long what its clients have begun may go on; null to end it as a SIGTERM does.</param>
     /// <param name="timeout">How long it may take to end after that.</param>
     /// <param name="cancellationToken">Ends the wait; the daemon ends all the same.</param>
-    /// <exception cref="PgClusterException">It was not told; <see cref="Reason.StepTimeout"/>: it was, and has not ended in time.</exception>
+    /// <exception cref="PgClusterException">
+    /// It was not told; <see cref="Reason.StepTimeout"/>: it was, and has not ended in time.
+    /// </exception>
     public async Task StopAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit((drain ?? TimeSpan.Zero) + timeout, time, cancellationToken);
         try
         {
             var sighting = await FindAsync(daemon, budget.Token);
-            await peers.Daemons(sighting.Keeper).OrderAsync(sighting.Daemon, drain is null ? new DaemonOrder(DaemonOrderKind.Stop) : new DaemonOrder(DaemonOrderKind.Drain, drain), budget.Token);
+            await peers.Daemons(sighting.Keeper).OrderAsync(
+                sighting.Daemon, drain is null ? new DaemonOrder(DaemonOrderKind.Stop) : new DaemonOrder(DaemonOrderKind.Drain, drain),
+                budget.Token);
             await UntilEndedAsync(sighting.Daemon, budget.Token);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine}) was told to end, and had not {timeout.TotalSeconds:0.#} s later"), e) { Target = daemon.Name };
+            throw new PgClusterException(
+                Reason.StepTimeout,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine}) was told to end, "
+                        + $"and had not {timeout.TotalSeconds:0.#} s later"),
+                e) { Target = daemon.Name };
         }
     }
 
     private async Task<SeenDaemon> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
         (await observer.ObserveAsync(cancellationToken)).AtWork.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
-        ?? throw new PgClusterException(Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {daemon.Pid} on {daemon.Machine} is not running as {daemon.Name} any more")) { Target = daemon.Name };
+        ?? throw new PgClusterException(Reason.PlanStale, string.Create(
+            CultureInfo.InvariantCulture,
+            $"pid {daemon.Pid} on {daemon.Machine} is not running as {daemon.Name} any more")) { Target = daemon.Name };
 }

@@ -7,7 +7,11 @@ namespace PgCluster.Engine.Operations;
 internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
     /// <summary>Whom it asks, each address once.</summary>
-    private readonly string[] _keepers = [.. config.Nodes.Select(n => n.Agent.ToString()).Concat(config.Poolers.Select(p => p.Keeper.ToString())).Distinct(StringComparer.Ordinal)];
+    private readonly string[] _keepers =
+    [
+        .. config.Nodes.Select(n => n.Agent.ToString()).Concat(config.Poolers.Select(p => p.Keeper.ToString()))
+            .Distinct(StringComparer.Ordinal)
+    ];
 
     /// <summary>Asks all at the same time; who does not answer in time is silent.</summary>
     public async Task<DaemonList> ObserveAsync(CancellationToken cancellationToken)
@@ -16,13 +20,16 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
         return new DaemonList(
             [
                 .. answers.SelectMany(a => a.Daemons.Select(d => new SeenDaemon(d, a.Keeper)))
-                    .GroupBy(s => (s.Daemon.Machine, s.Daemon.Name, s.Daemon.Pid, s.Daemon.StartTicks)).Select(same => same.MaxBy(s => s.Daemon.State)!)
-                    .OrderBy(s => s.Daemon.Machine, StringComparer.Ordinal).ThenBy(s => s.Daemon.Name, StringComparer.Ordinal).ThenBy(s => s.Daemon.StartedAt),
+                    .GroupBy(s => (s.Daemon.Machine, s.Daemon.Name, s.Daemon.Pid, s.Daemon.StartTicks))
+                    .Select(same => same.MaxBy(s => s.Daemon.State)!)
+                    .OrderBy(s => s.Daemon.Machine, StringComparer.Ordinal).ThenBy(s => s.Daemon.Name, StringComparer.Ordinal)
+                    .ThenBy(s => s.Daemon.StartedAt),
             ],
             [.. answers.Select(a => a.Error).OfType<PgClusterException>()]);
     }
 
-    private async Task<(string Keeper, IReadOnlyList<ClusterDaemon> Daemons, PgClusterException? Error)> AskAsync(string keeper, CancellationToken cancellationToken)
+    private async Task<(string Keeper, IReadOnlyList<ClusterDaemon> Daemons, PgClusterException? Error)> AskAsync(
+        string keeper, CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         try
@@ -35,7 +42,8 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            return (keeper, [], new PgClusterException(Reason.AgentUnreachable, $"the daemon at {keeper} does not answer", e) { Target = keeper });
+            return (keeper, [],
+                new PgClusterException(Reason.AgentUnreachable, $"the daemon at {keeper} does not answer", e) { Target = keeper });
         }
     }
 }
@@ -49,7 +57,8 @@ internal sealed record DaemonList(IReadOnlyList<SeenDaemon> Sightings, IReadOnly
     public IReadOnlyList<SeenDaemon> AtWork => [.. Sightings.Where(s => s.Daemon.State == DaemonState.Running)];
 
     /// <summary>Those whose processes are there.</summary>
-    public IReadOnlyList<ClusterDaemon> Alive => [.. Sightings.Select(s => s.Daemon).Where(d => d.State is DaemonState.Starting or DaemonState.Running or DaemonState.Draining)];
+    public IReadOnlyList<ClusterDaemon> Alive =>
+        [.. Sightings.Select(s => s.Daemon).Where(d => d.State is DaemonState.Starting or DaemonState.Running or DaemonState.Draining)];
 }
 
 /// <summary>A daemon, and who can tell it something.</summary>

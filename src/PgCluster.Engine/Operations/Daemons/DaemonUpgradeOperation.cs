@@ -4,7 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Replaces daemons by new processes, and goes no further than to the first that is not replaced: that one goes on.</summary>
-internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgradeRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgradeRequest request)
+    : ClusterOperation(cluster, request.Why, request.Actor)
 {
     private static readonly TimeSpan ToEnd = TimeSpan.FromSeconds(30);
 
@@ -44,25 +45,34 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
 
         foreach (var daemon in daemons)
         {
-            Step(StepNames.Follow, $"let pid {daemon.Pid} ({daemon.Version}) on {daemon.Machine} start {daemon.Program}, and wait until that runs",
+            Step(StepNames.Follow,
+                $"let pid {daemon.Pid} ({daemon.Version}) on {daemon.Machine} start {daemon.Program}, and wait until that runs",
                 [daemon.Name], DaemonControl.ToReplace, Guarded(ct => ReplaceAsync(daemon.Name, ct)));
-            Step("drain", string.Create(CultureInfo.InvariantCulture, $"wait until pid {daemon.Pid} has ended: connections may go on for {drain.TotalSeconds:0.###} s"),
+            Step("drain", string.Create(
+                CultureInfo.InvariantCulture,
+                $"wait until pid {daemon.Pid} has ended: connections may go on for {drain.TotalSeconds:0.###} s"),
                 [daemon.Name], drain + ToEnd, Guarded(ct => DrainAsync(daemon.Name, ct)), lasting: true);
         }
     }
 
     private async Task<string> RehearseAsync(string name, CancellationToken cancellationToken)
     {
-        var successor = await Control.StartSuccessorAsync(await FindAsync(name, cancellationToken), new DaemonOrder(DaemonOrderKind.Rehearse), cancellationToken);
-        return $"{successor.Version} could take over {(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}";
+        var successor = await Control.StartSuccessorAsync(
+            await FindAsync(name, cancellationToken), new DaemonOrder(DaemonOrderKind.Rehearse), cancellationToken);
+        return $"{successor.Version} could take over "
+            + $"{(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}";
     }
 
     private async Task<string> ReplaceAsync(string name, CancellationToken cancellationToken)
     {
         var sighting = await FindAsync(name, cancellationToken);
         _old[name] = sighting.Daemon;
-        var successor = await Control.StartSuccessorAsync(sighting, new DaemonOrder(DaemonOrderKind.Upgrade, request.DrainTimeout), cancellationToken);
-        return string.Create(CultureInfo.InvariantCulture, $"pid {successor.Pid} ({successor.Version}) runs in the place of pid {sighting.Daemon.Pid} ({sighting.Daemon.Version}), {successor.TakeoverMs:0} ms after its turn began");
+        var successor = await Control.StartSuccessorAsync(
+            sighting, new DaemonOrder(DaemonOrderKind.Upgrade, request.DrainTimeout), cancellationToken);
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"pid {successor.Pid} ({successor.Version}) runs in the place of pid {sighting.Daemon.Pid} ({sighting.Daemon.Version}), "
+                + $"{successor.TakeoverMs:0} ms after its turn began");
     }
 
     private async Task<string> DrainAsync(string name, CancellationToken cancellationToken)
@@ -76,6 +86,7 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
     {
         var found = (await Daemons.ObserveAsync(cancellationToken)).AtWork.Where(s => s.Daemon.Name == name).ToArray();
         return found is [var one] ? one : throw new PgClusterException(
-            Reason.PlanStale, found.Length == 0 ? $"no daemon {name} is running now" : $"{found.Length} daemons {name} are running now") { Target = name };
+            Reason.PlanStale,
+            found.Length == 0 ? $"no daemon {name} is running now" : $"{found.Length} daemons {name} are running now") { Target = name };
     }
 }

@@ -4,8 +4,8 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Who may take over, and in which order. Planned: a standby that runs, streams from the primary and is caught up within the limit. Forced: a standby
-/// that runs, whatever it streams from. The order is <see cref="NodePreference"/>'s; WAL is at stake in a forced one only.
+/// Who may take over, and in which order. Planned: a standby that runs, streams from the primary and is caught up within the limit. Forced:
+/// a standby that runs, whatever it streams from. The order is <see cref="NodePreference"/>'s; WAL is at stake in a forced one only.
 /// </summary>
 internal static class CandidateRule
 {
@@ -94,7 +94,8 @@ internal static class CandidateRule
         {
             if (node.Node.Timeline < newestTimeline)
             {
-                against.Add(string.Create(CultureInfo.InvariantCulture, $"is on timeline {node.Node.Timeline}, another standby on {newestTimeline}"));
+                against.Add(string.Create(
+                    CultureInfo.InvariantCulture, $"is on timeline {node.Node.Timeline}, another standby on {newestTimeline}"));
             }
         }
         else if (runs && node.Node.Role == NodeRole.Standby)
@@ -106,7 +107,9 @@ internal static class CandidateRule
             else if (node.Node.LagBytes is not { } lag || lag > maxLagBytes)
             {
                 against.Add(string.Create(
-                    CultureInfo.InvariantCulture, $"has {node.Node.LagBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes to replay, the limit is {maxLagBytes}"));
+                    CultureInfo.InvariantCulture,
+                    $"has {node.Node.LagBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes to replay, "
+                        + $"the limit is {maxLagBytes}"));
             }
         }
 
@@ -124,5 +127,6 @@ internal static class CandidateRule
 
     private static string Describe(NodeObservation node) => string.Create(
         CultureInfo.InvariantCulture,
-        $"{(node.Node.SyncState == SyncState.None ? "not streaming" : node.Node.SyncState)}, timeline {node.Node.Timeline}, received {node.Node.Lsn ?? "unknown"}, {node.Node.LagBytes ?? 0} bytes to replay, weight {node.Node.Weight}");
+        $"{(node.Node.SyncState == SyncState.None ? "not streaming" : node.Node.SyncState)}, timeline {node.Node.Timeline}, "
+            + $"received {node.Node.Lsn ?? "unknown"}, {node.Node.LagBytes ?? 0} bytes to replay, weight {node.Node.Weight}");
 }

@@ -8,13 +8,19 @@ namespace PgCluster.Engine.Operations;
 /// <summary>Whether the promotion of a node can lose acknowledged commits, and whether the one who asks may accept that.</summary>
 internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, string target)
 {
-    private const string Remedy = "bring the missing standbys back, or use a certificate of tls.data_loss_operators or of one of the cluster's hosts";
+    private const string Remedy =
+        "bring the missing standbys back, or use a certificate of tls.data_loss_operators or of one of the cluster's hosts";
 
     /// <summary>A plan as it is for a certificate with these names: refused when it accepts a loss that is not theirs to accept.</summary>
     public static OperationPlan Restrict(OperationPlan plan, ClusterConfig config, IReadOnlyList<string>? names) =>
-        names is null || CertificateRoles.MayLoseData(config, names) || !plan.Checks.Any(c => c is { Reason: Reason.DataLossNotAllowed, Status: CheckStatus.Warning })
+        names is null || CertificateRoles.MayLoseData(config, names)
+            || !plan.Checks.Any(c => c is { Reason: Reason.DataLossNotAllowed, Status: CheckStatus.Warning })
             ? plan
-            : plan with { Checks = [.. plan.Checks, new("MayLoseData", CheckStatus.Failed, MayNot(names), Remedy, Reason.NotPermitted)], Steps = [] };
+            : plan with
+            {
+                Checks = [.. plan.Checks, new("MayLoseData", CheckStatus.Failed, MayNot(names), Remedy, Reason.NotPermitted)],
+                Steps = []
+            };
 
     /// <summary>The quorum rule for the loss of a primary. Without a record of the last leader, <paramref name="old"/> stands in.</summary>
     public static CommitQuorum QuorumOf(
@@ -23,7 +29,8 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
 
     /// <summary>The same by the target's own agent, which believes neither the caller's plan nor the caller's configuration.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NotPermitted"/>.</exception>
-    public async Task RefuseAsync(IReadOnlyList<string>? names, OperationToken operation, ICommonNodeAgent self, CancellationToken cancellationToken)
+    public async Task RefuseAsync(
+        IReadOnlyList<string>? names, OperationToken operation, ICommonNodeAgent self, CancellationToken cancellationToken)
     {
         if (names is null || CertificateRoles.MayLoseData(config, names))
         {
@@ -68,5 +75,6 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
         }
     }
 
-    private static string MayNot(IReadOnlyList<string> names) => $"the certificate of '{names[0]}' may not accept the loss of acknowledged commits";
+    private static string MayNot(IReadOnlyList<string> names) =>
+        $"the certificate of '{names[0]}' may not accept the loss of acknowledged commits";
 }

@@ -22,13 +22,15 @@ internal static class FailoverChecks
         {
             // Whoever took a node out of service may have switched it off: the next one can still hand over.
             var optional = node.Name != target && (request.Force || node.Node.Suspended is not null);
-            yield return new("AgentAnswers", optional ? CheckStatus.Warning : CheckStatus.Failed, $"the agent of {node.Name}{OutOfService(view, node.Name)} does not answer: {node.Node.Evidence}",
+            yield return new("AgentAnswers", optional ? CheckStatus.Warning : CheckStatus.Failed,
+                $"the agent of {node.Name}{OutOfService(view, node.Name)} does not answer: {node.Node.Evidence}",
                 "start it, or go on without this node by -Force", Reason.AgentUnreachable);
         }
 
         if (view.Nodes.All(n => n.Answers))
         {
-            yield return new("AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {view.Nodes.Count} agents answer"));
+            yield return new(
+                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {view.Nodes.Count} agents answer"));
         }
     }
 
@@ -54,7 +56,8 @@ internal static class FailoverChecks
             {
                 BlockerPolicy.Terminate => "they are terminated when half of the pause timeout is over",
                 BlockerPolicy.Abort => "end them, or choose another -BlockerPolicy",
-                _ => string.Create(CultureInfo.InvariantCulture, $"the pause waits for them, {options.PauseTimeout.TotalSeconds:0.###} s at most"),
+                _ => string.Create(
+                    CultureInfo.InvariantCulture, $"the pause waits for them, {options.PauseTimeout.TotalSeconds:0.###} s at most"),
             }, Reason.BlockedBySessions);
     }
 
@@ -64,27 +67,34 @@ internal static class FailoverChecks
         {
             return new("Target", CheckStatus.Failed,
                 string.Join("; ", candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")),
-                "remove the cause on one of these nodes; Repair-PgClusterNode helps one that does not replicate", Reason.NoEligibleCandidate);
+                "remove the cause on one of these nodes; Repair-PgClusterNode helps one that does not replicate",
+                Reason.NoEligibleCandidate);
         }
 
         var verdict = candidates.FirstOrDefault(c => c.Node == target);
         return verdict switch
         {
-            null => new("Target", CheckStatus.Failed, $"no node is named {target}; there are {string.Join(", ", candidates.Select(c => c.Node))}",
+            null => new(
+                "Target", CheckStatus.Failed, $"no node is named {target}; there are {string.Join(", ", candidates.Select(c => c.Node))}",
                 "name one of these", Reason.NodeNotFound),
             { Eligible: false } => new("Target", CheckStatus.Failed, $"{target} {string.Join(", ", verdict.Reasons)}",
                 "choose another -Target, or repair this node", Reason.TargetNotEligible),
-            _ => new("Target", CheckStatus.Passed, $"{target}{(request.Target is null ? " is the best candidate" : "")}: {string.Join(", ", verdict.Reasons)}"),
+            _ => new(
+                "Target", CheckStatus.Passed,
+                $"{target}{(request.Target is null ? " is the best candidate" : "")}: {string.Join(", ", verdict.Reasons)}"),
         };
     }
 
     /// <summary>Whether a pooler can be paused, and leads to the primary.</summary>
-    internal static PreflightCheck Pooler(ClusterView view, PoolerObservation observed, NodeObservation? primary, bool forced, FailoverRequest request)
+    internal static PreflightCheck Pooler(
+        ClusterView view, PoolerObservation observed, NodeObservation? primary, bool forced, FailoverRequest request)
     {
         var pooler = observed.Pooler;
         if (pooler.ShutsDown)
         {
-            return new("PoolerActive", CheckStatus.Warning, $"pooler {pooler.Name} is left out: {pooler.Evidence}", "its last clients notice what is done meanwhile", Reason.PoolerUnreachable);
+            return new(
+                "PoolerActive", CheckStatus.Warning, $"pooler {pooler.Name} is left out: {pooler.Evidence}",
+                "its last clients notice what is done meanwhile", Reason.PoolerUnreachable);
         }
 
         if (pooler.State == PoolerState.Unreachable)
@@ -97,20 +107,23 @@ internal static class FailoverChecks
 
         if (pooler.State is PoolerState.Paused or PoolerState.Pausing)
         {
-            return new("PoolerActive", forced || request.HeldLockKey is not null ? CheckStatus.Warning : CheckStatus.Failed, $"pooler {pooler.Name} is {pooler.State} already: {pooler.Evidence}",
+            return new("PoolerActive", forced || request.HeldLockKey is not null ? CheckStatus.Warning : CheckStatus.Failed,
+                $"pooler {pooler.Name} is {pooler.State} already: {pooler.Evidence}",
                 $"resume it with Resume-PgPooler {pooler.Name}, or wait for its pause to expire", Reason.PreflightFailed);
         }
 
         if (pooler.Obstacle is { } obstacle)
         {
-            return new("PoolerPausable", forced || request.Force ? CheckStatus.Warning : CheckStatus.Failed, $"pooler {pooler.Name} cannot be paused: {obstacle}",
+            return new("PoolerPausable", forced || request.Force ? CheckStatus.Warning : CheckStatus.Failed,
+                $"pooler {pooler.Name} cannot be paused: {obstacle}",
                 "do that first, or go on by -Force: its clients are not held back then, and see errors", Reason.PreflightFailed);
         }
 
         if (pooler.IsPgcm)
         {
             return new("PoolerUnseen", CheckStatus.Warning,
-                $"pooler {pooler.Name} is kept by pgsql-cluster-manager's agent: it is paused and resumed, but whether it is paused already, where it leads and how it pools cannot be seen",
+                $"pooler {pooler.Name} is kept by pgsql-cluster-manager's agent: it is paused and resumed, but whether it is paused "
+                    + $"already, where it leads and how it pools cannot be seen",
                 $"see to it that pgcm's proxy runs beside it, or start pgcluster supervise and pgcluster proxy there instead");
         }
 
@@ -120,16 +133,21 @@ internal static class FailoverChecks
         var pointsTo = pooler.PointsTo ?? observed.Proxy?.Address;
         if (!forced && pointsTo != expected)
         {
-            return new("PoolerLeadsToPrimary", CheckStatus.Failed, $"pooler {pooler.Name} leads to {pointsTo ?? "nowhere"}, the primary is {expected}",
+            return new("PoolerLeadsToPrimary", CheckStatus.Failed,
+                $"pooler {pooler.Name} leads to {pointsTo ?? "nowhere"}, the primary is {expected}",
                 $"see why the proxy of {pooler.Name} does not follow", Reason.PreflightFailed);
         }
 
         return pooler.PoolMode?.Contains("session", StringComparison.Ordinal) == true
             ? new("PoolMode", request.BlockerPolicy == BlockerPolicy.Abort && pooler.Clients > 0 ? CheckStatus.Failed : CheckStatus.Warning,
-                string.Create(CultureInfo.InvariantCulture, $"pooler {pooler.Name} pools sessions and has {pooler.Clients} clients: its pause waits until they disconnect"),
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"pooler {pooler.Name} pools sessions and has {pooler.Clients} clients: its pause waits until they disconnect"),
                 "use transaction pooling, or disconnect the clients", Reason.BlockedBySessions)
             : new("PoolerReady", CheckStatus.Passed,
-                string.Create(CultureInfo.InvariantCulture, $"pooler {pooler.Name} serves {pooler.Clients} clients by {pooler.PoolMode} from {pointsTo}"));
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"pooler {pooler.Name} serves {pooler.Clients} clients by {pooler.PoolMode} from {pointsTo}"));
     }
 
     /// <summary>By whom a node was taken out of service, as an insertion; empty while it is in service, or for none.</summary>
@@ -137,7 +155,8 @@ internal static class FailoverChecks
         view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.Suspended is { } suspended ? $", {suspended}," : "";
 
     /// <summary>A cluster that its clients have left can still be failed over, and its poolers are then nothing to it.</summary>
-    internal static IEnumerable<PoolerObservation> PoolersInUse(ClusterView view) => view.Redirect is { LeadsAway: true } ? [] : view.Poolers;
+    internal static IEnumerable<PoolerObservation> PoolersInUse(ClusterView view) =>
+        view.Redirect is { LeadsAway: true } ? [] : view.Poolers;
 
     internal static IEnumerable<PreflightCheck> Redirected(ClusterView view)
     {
@@ -155,11 +174,20 @@ internal static class FailoverChecks
     }
 
     /// <summary>Whether each pooler would follow: its clients are held up until it does.</summary>
-    internal static IEnumerable<PreflightCheck> Proxies(ClusterView view, bool forced, FailoverRequest request) => PoolersInUse(view).Where(p => !p.Pooler.IsPgcm).SelectMany(p => p switch
-    {
-        { Proxy: null } => [new PreflightCheck("ProxyAlive", CheckStatus.Failed, $"no proxy tracks the primary for pooler {p.Name}", $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)],
-        { Proxy: { } proxy } when (proxy.Mistake ?? proxy.Error) is { } why => [new PreflightCheck("PoolerFollows", forced || request.Force ? CheckStatus.Warning : CheckStatus.Failed,
-            $"pooler {p.Name} would not lead to the new primary: {why}", "correct this first: its proxy looks again every second. -Force goes on, and lets the clients of this pooler wait", Reason.InvalidConfiguration)],
-        _ => Enumerable.Empty<PreflightCheck>(),
-    });
+    internal static IEnumerable<PreflightCheck> Proxies(ClusterView view, bool forced, FailoverRequest request) =>
+        PoolersInUse(view).Where(p => !p.Pooler.IsPgcm).SelectMany(p => p switch
+        {
+            { Proxy: null } =>
+            [
+                new PreflightCheck(
+                    "ProxyAlive", CheckStatus.Failed, $"no proxy tracks the primary for pooler {p.Name}",
+                    $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)
+            ],
+            { Proxy: { } proxy } when (proxy.Mistake ?? proxy.Error) is { } why =>
+                [new PreflightCheck("PoolerFollows", forced || request.Force ? CheckStatus.Warning : CheckStatus.Failed,
+                    $"pooler {p.Name} would not lead to the new primary: {why}",
+                    "correct this first: its proxy looks again every second. -Force goes on, and lets the clients of this pooler wait",
+                    Reason.InvalidConfiguration)],
+            _ => Enumerable.Empty<PreflightCheck>(),
+        });
 }

@@ -11,7 +11,8 @@ namespace PgCluster.Engine.Operations;
 /// What every failover does around the move itself: it looks once more, pauses the poolers and leads them to the new primary.
 /// Each <see cref="IClusterManager"/> has a subclass with its list of steps.
 /// </summary>
-internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest request)
+    : ClusterOperation(cluster, request.Why, request.Actor)
 {
     // The poolers that lead to the target; false for one that somebody else has paused.
     private readonly ConcurrentDictionary<string, bool> _resumed = new(StringComparer.Ordinal);
@@ -83,9 +84,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     protected void ResumeSteps()
     {
-        Step("repoint", $"wait until every pooler leads to {Plan.To}", _toLead, Options.ResumeTimeout, ct => LeadAsync(_toLead, isLast: false, ct));
+        Step(
+            "repoint", $"wait until every pooler leads to {Plan.To}", _toLead, Options.ResumeTimeout,
+            ct => LeadAsync(_toLead, isLast: false, ct));
         Step(StepNames.Resume, "resume every pooler", _toPause, Options.PauseExpiry, ct => ServeAsync(_toPause, ct), triesAgain: true);
-        Step("publish", $"confirm that etcd names {Plan.To}", null, Options.FollowTimeout, ct => ConfirmPublishedAsync(Target, ct), triesAgain: true);
+        Step(
+            "publish", $"confirm that etcd names {Plan.To}", null, Options.FollowTimeout, ct => ConfirmPublishedAsync(Target, ct),
+            triesAgain: true);
     }
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -111,7 +116,11 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         {
             throw new PgClusterException(
                 Reason.StepTimeout,
-                string.Create(CultureInfo.InvariantCulture, $"{(Options.PauseTimeout + Options.MigrateTimeout).TotalSeconds:0.###} s (pause_timeout + migrate_timeout) after the pause began there is no new primary"), e)
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{(Options.PauseTimeout + Options.MigrateTimeout).TotalSeconds:0.###} s (pause_timeout + migrate_timeout) after the "
+                        + $"pause began there is no new primary"),
+                e)
             {
                 IsUndoSafe = !hasBegun,
             };
@@ -123,10 +132,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         (Promotion, Primary) = (promotion, Plan.To);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"timeline {promotion.Timeline}, writable after {promotion.PromotedMs:0} ms, published after {promotion.PublishedMs:0.0} ms more");
+            $"timeline {promotion.Timeline}, writable after {promotion.PromotedMs:0} ms, published after {promotion.PublishedMs:0.0} ms "
+                + $"more");
     }
 
-    /// <summary>Waits until the store names that node, and every pooler of the plan leads to it: whoever is the primary when a move is undone.</summary>
+    /// <summary>
+    /// Waits until the store names that node, and every pooler of the plan leads to it: whoever is the primary when a move is undone.
+    /// </summary>
     protected async Task<string> LeadToAsync(NodeConfig node, CancellationToken cancellationToken)
     {
         await ConfirmPublishedAsync(node, cancellationToken);
@@ -135,20 +147,24 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             : $"the store names {node.Name}";
     }
 
-    /// <summary>Refuses a plan that was made before the primary was published anew, or before the clients were led elsewhere or back.</summary>
+    /// <summary>
+    /// Refuses a plan that was made before the primary was published anew, or before the clients were led elsewhere or back.
+    /// </summary>
     private async Task RecheckAsync(CancellationToken cancellationToken)
     {
         var published = await Store.GetAsync(Keys.Primary, cancellationToken);
         if ((published?.ModRevision ?? 0) != Plan.Revision)
         {
-            throw new PgClusterException(Reason.PlanStale, $"the primary was published anew (now {published?.Value ?? "nobody"}) after the plan was made");
+            throw new PgClusterException(
+                Reason.PlanStale, $"the primary was published anew (now {published?.Value ?? "nobody"}) after the plan was made");
         }
 
         // The plan pauses and re-points poolers exactly when they lead to this cluster.
         var redirect = await Store.GetRedirectAsync(cancellationToken);
         if ((redirect is { LeadsAway: true }) != _areClientsElsewhere)
         {
-            throw new PgClusterException(Reason.PlanStale, $"the clients were led to {redirect?.ToString() ?? "the primary"} after the plan was made");
+            throw new PgClusterException(
+                Reason.PlanStale, $"the clients were led to {redirect?.ToString() ?? "the primary"} after the plan was made");
         }
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
@@ -157,7 +173,9 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         if (redirect is not { LeadsAway: true } && !Plan.Forced)
         {
             using var soon = new TimeLimit(Options.HealthCheckTimeout / 4, Time, cancellationToken);
-            await Task.WhenAll(_poolers.PreparePauseAsync(_toPause, soon.Token), _poolers.RefuseUnplannedAsync(_toPause, Options, Time, cancellationToken));
+            await Task.WhenAll(
+                _poolers.PreparePauseAsync(_toPause, soon.Token),
+                _poolers.RefuseUnplannedAsync(_toPause, Options, Time, cancellationToken));
         }
     }
 
@@ -166,7 +184,9 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         _pausedAt = Time.GetTimestamp();
         _deadline!.CancelAfter(Options.PauseTimeout + Options.MigrateTimeout);
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var terminate = request.BlockerPolicy == BlockerPolicy.Terminate && !Plan.Forced ? TerminateBlockersAsync(over.Token, cancellationToken) : Task.FromResult(0);
+        var terminate = request.BlockerPolicy == BlockerPolicy.Terminate && !Plan.Forced
+            ? TerminateBlockersAsync(over.Token, cancellationToken)
+            : Task.FromResult(0);
         try
         {
             await Poolers.PauseAsync(poolers, Plan.Id, Actor, Options, cancellationToken);
@@ -177,12 +197,17 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         }
 
         var terminated = await terminate;
-        return string.Create(CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most{(terminated > 0 ? $"; {terminated} sessions terminated" : "")}");
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at "
+                + $"most{(terminated > 0 ? $"; {terminated} sessions terminated" : "")}");
     }
 
     /// <summary>Terminates what is still open after half of the pause's time, and says how many sessions that were.</summary>
     /// <param name="paused">Ends the wait: every pooler was paused before it came to that.</param>
-    /// <param name="cancellationToken">Ends the call too; the pause, whose end the first session's death may be, does not, or the count would be lost.</param>
+    /// <param name="cancellationToken">
+    /// Ends the call too; the pause, whose end the first session's death may be, does not, or the count would be lost.
+    /// </param>
     private async Task<int> TerminateBlockersAsync(CancellationToken paused, CancellationToken cancellationToken)
     {
         var agent = Peers.Node(Plan.From!);
@@ -208,7 +233,10 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken) =>
         SincePaused(await Poolers.ResumeAsync(poolers, Plan.Id, cancellationToken));
 
-    /// <summary>Waits until each pooler leads to the target, and resumes it then, none before: its clients would meet a primary that is gone. Nobody waits for one that is late.</summary>
+    /// <summary>
+    /// Waits until each pooler leads to the target, and resumes it then, none before: its clients would meet a primary that is gone. Nobody
+    /// waits for one that is late.
+    /// </summary>
     private async Task<string> LeadAsync(string[] poolers, bool isLast, CancellationToken cancellationToken)
     {
         var unseen = new ConcurrentBag<string>();
@@ -236,15 +264,20 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
                     throw;
                 }
             }
-            catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested && (isLed || _failedResumes.ContainsKey(name)))
+            catch (OperationCanceledException e)
+                when (cancellationToken.IsCancellationRequested && (isLed || _failedResumes.ContainsKey(name)))
             {
-                throw _failedResumes.GetValueOrDefault(name) ?? new PgClusterException(Reason.StepTimeout, $"the pooler leads to {Target.Name}, but was not resumed in time", e);
+                throw _failedResumes.GetValueOrDefault(name)
+                    ?? new PgClusterException(Reason.StepTimeout, $"the pooler leads to {Target.Name}, but was not resumed in time", e);
             }
             catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested)
             {
                 var waited = Time.GetElapsedTime(began).TotalSeconds;
                 var why = await WhyLateAsync(name);
-                throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"the pooler does not lead to {Target.Name} after {waited:0.#} s: {why}"), e);
+                throw new PgClusterException(
+                    Reason.StepTimeout,
+                    string.Create(CultureInfo.InvariantCulture, $"the pooler does not lead to {Target.Name} after {waited:0.#} s: {why}"),
+                    e);
             }
         });
         return Describe(poolers.Length, Target, [.. unseen.Order(StringComparer.Ordinal)]);
@@ -257,7 +290,9 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         return SincePaused(PoolerGroup.Describe(poolers.Length, [.. poolers.Where(name => !_resumed[name])]));
     }
 
-    private string SincePaused(string what) => string.Create(CultureInfo.InvariantCulture, $"{what}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
+    private string SincePaused(string what) =>
+        string.Create(
+            CultureInfo.InvariantCulture, $"{what}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
 
     /// <summary>What a pooler's proxy says of it.</summary>
     private async Task<string> WhyLateAsync(string pooler)
@@ -276,7 +311,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     private async Task<string> RepointAsync(string[] poolers, NodeConfig node, CancellationToken cancellationToken)
     {
-        var unseen = await Poolers.ConfirmTargetAsync(poolers, new PoolerTarget(new PrimaryAddress(node.Host, node.Port)), cancellationToken);
+        var unseen = await Poolers.ConfirmTargetAsync(
+            poolers, new PoolerTarget(new PrimaryAddress(node.Host, node.Port)), cancellationToken);
         return Describe(poolers.Length, node, unseen);
     }
 

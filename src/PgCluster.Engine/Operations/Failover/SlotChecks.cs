@@ -8,7 +8,8 @@ namespace PgCluster.Engine.Operations;
 internal static class SlotChecks
 {
     /// <param name="next">The target; null when no node is eligible.</param>
-    internal static IEnumerable<PreflightCheck> Run(ClusterView view, NodeObservation primary, NodeObservation? next, FailoverRequest request)
+    internal static IEnumerable<PreflightCheck> Run(
+        ClusterView view, NodeObservation primary, NodeObservation? next, FailoverRequest request)
     {
         yield return Slots(primary, next, request);
 
@@ -31,7 +32,8 @@ internal static class SlotChecks
         [
             view.ExternalSlots.Count > 0 ? Declared(next.Name, ExternalSlots.LostWith(server, target, view.ExternalSlots)) : null,
             TargetSynchronousCheck.Run(
-                view.SynchronousMode, server.SynchronousStandbyNames, next.Name, target.SynchronousStandbyNames, view.Nodes.Select(n => n.Name)),
+                view.SynchronousMode, server.SynchronousStandbyNames, next.Name, target.SynchronousStandbyNames,
+                view.Nodes.Select(n => n.Name)),
         ];
         foreach (var check in checks.OfType<PreflightCheck>())
         {
@@ -40,9 +42,10 @@ internal static class SlotChecks
     }
 
     /// <summary>Names physical slots of the primary that no agent copies to the standbys.</summary>
-    internal static PreflightCheck Undeclared(string primary, IReadOnlyCollection<string> slots) => new("UndeclaredSlots", CheckStatus.Warning,
-        $"these physical slots of {primary} are not declared, so a failover leaves them behind: {WhatStaysBehind.Listed(slots)}",
-        "add them to rejoin.external_slots on every node, or drop them if they are unused");
+    internal static PreflightCheck Undeclared(string primary, IReadOnlyCollection<string> slots) =>
+        new("UndeclaredSlots", CheckStatus.Warning,
+            $"these physical slots of {primary} are not declared, so a failover leaves them behind: {WhatStaysBehind.Listed(slots)}",
+            "add them to rejoin.external_slots on every node, or drop them if they are unused");
 
     /// <summary>Whether a standby has a usable copy of every declared slot.</summary>
     /// <param name="lost">See <see cref="ExternalSlots.LostWith"/>.</param>
@@ -50,7 +53,8 @@ internal static class SlotChecks
         ? new("ExternalSlots", CheckStatus.Passed, $"{standby} retains the WAL of every external slot")
         : new("ExternalSlots", CheckStatus.Failed,
             $"{standby} does not retain all WAL that the consumers of these slots need: {WhatStaysBehind.Listed(lost)}",
-            $"let the consumers catch up, and check rejoin.external_slots and max_replication_slots on {standby}; -Force accepts a gap in their WAL");
+            $"let the consumers catch up, and check rejoin.external_slots and max_replication_slots on {standby}; "
+                + $"-Force accepts a gap in their WAL");
 
     private static PreflightCheck Slots(NodeObservation primary, NodeObservation? next, FailoverRequest request)
     {
@@ -62,7 +66,11 @@ internal static class SlotChecks
         return new("Slots", request.Force ? CheckStatus.Warning : CheckStatus.Failed,
             $"logical slots of {primary.Name} are not on {next?.Name ?? "a standby"} and would be lost: {WhatStaysBehind.Listed(lost)}",
             LogicalSlots.CanBeCopied(server)
-                ? "wait until it has copied them, for which their consumers have to read on: Test-PgCluster says how far that is. Or drop them, or accept their loss by -Force"
-                : string.Create(CultureInfo.InvariantCulture, $"drop them, or accept their loss by -Force and have their consumers begin anew: standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
+                ? "wait until it has copied them, for which their consumers have to read on: Test-PgCluster says how far that is. "
+                    + "Or drop them, or accept their loss by -Force"
+                : string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"drop them, or accept their loss by -Force and have their consumers begin anew: "
+                        + $"standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
     }
 }

@@ -29,18 +29,22 @@ internal static class TargetSynchronousCheck
         if (next.Count == 0)
         {
             return new(Name, CheckStatus.Warning,
-                $"synchronous_standby_names of {target} is empty; at a promotion its agent derives one from the primary's '{primaryList}'", remedy);
+                $"synchronous_standby_names of {target} is empty; at a promotion its agent derives one from the primary's '{primaryList}'",
+                remedy);
         }
 
         if (others.Count(n => next.Names(n) || next.Names("*")) < next.Count)
         {
             return new(Name, CheckStatus.Failed,
-                $"{setting}, which names too few of the other nodes: commits would hang after its promotion", remedy, Reason.TargetNotEligible);
+                $"{setting}, which names too few of the other nodes: commits would hang after its promotion", remedy,
+                Reason.TargetNotEligible);
         }
 
         return next.Count < present.Count
             ? new(Name, CheckStatus.Warning,
-                string.Create(CultureInfo.InvariantCulture, $"{setting}: commits would wait for {next.Count} standbys instead of {present.Count}"), remedy)
+                string.Create(
+                    CultureInfo.InvariantCulture, $"{setting}: commits would wait for {next.Count} standbys instead of {present.Count}"),
+                remedy)
             : new(Name, CheckStatus.Passed, setting);
     }
 }

@@ -62,8 +62,11 @@ internal static class WhatStaysBehind
     /// <summary>Whether a node sorts text otherwise than its databases were built; null when it does not.</summary>
     internal static PreflightCheck? Collations(NodeObservation node) => node.Postgres is { OtherCollations: { Count: > 0 } databases }
         ? new("Collations", CheckStatus.Failed,
-            $"the operating system of {node.Name} sorts text otherwise than the one that {Listed(databases)} was built on: indexes on text miss rows there, and unique ones let duplicates in",
-            "give all nodes the same release of the system; after a change REINDEX on the primary, then ALTER DATABASE … REFRESH COLLATION VERSION", Reason.TargetNotEligible)
+            $"the operating system of {node.Name} sorts text otherwise than the one that {Listed(databases)} was built on: "
+                + $"indexes on text miss rows there, and unique ones let duplicates in",
+            "give all nodes the same release of the system; after a change REINDEX on the primary, then ALTER DATABASE … REFRESH "
+                + "COLLATION VERSION",
+            Reason.TargetNotEligible)
         : null;
 
     internal static string Listed(IReadOnlyCollection<string> names) => string.Join(", ", names.Take(Named))

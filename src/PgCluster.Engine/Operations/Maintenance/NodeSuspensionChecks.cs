@@ -70,18 +70,22 @@ internal static class NodeSuspensionChecks
         }
 
         yield return Policy(view, request, config, node, primary);
-        if (config.Synchronous.Mode == SynchronousMode.Manual && ListOf(view, primary).Standbys.Contains(node.Name, StringComparer.OrdinalIgnoreCase))
+        if (config.Synchronous.Mode == SynchronousMode.Manual
+            && ListOf(view, primary).Standbys.Contains(node.Name, StringComparer.OrdinalIgnoreCase))
         {
-            yield return new("ManualList", CheckStatus.Warning, $"synchronous_standby_names of {primary} names {node.Name}, and is kept by hand (synchronous.mode manual)",
+            yield return new("ManualList", CheckStatus.Warning,
+                $"synchronous_standby_names of {primary} names {node.Name}, and is kept by hand (synchronous.mode manual)",
                 "take it out there too: commits may wait for it, and an election may need it");
         }
     }
 
     private static SynchronousPolicyRecord ListOf(ClusterView view, string? primary) =>
-        SynchronousPolicyRecord.Parse(primary ?? "", 0, view.Nodes.FirstOrDefault(n => n.Name == primary)?.Postgres?.SynchronousStandbyNames ?? "");
+        SynchronousPolicyRecord.Parse(
+            primary ?? "", 0, view.Nodes.FirstOrDefault(n => n.Name == primary)?.Postgres?.SynchronousStandbyNames ?? "");
 
     /// <summary>Whether commits could wait for as many standbys as they should without this one.</summary>
-    private static PreflightCheck Policy(ClusterView view, NodeSuspensionRequest request, ClusterConfig config, NodeObservation node, string? primary)
+    private static PreflightCheck Policy(
+        ClusterView view, NodeSuspensionRequest request, ClusterConfig config, NodeObservation node, string? primary)
     {
         var list = ListOf(view, primary);
         var needed = config.Synchronous.Mode switch
@@ -94,11 +98,15 @@ internal static class NodeSuspensionChecks
         [
             .. view.Nodes.Where(n => n.Name != node.Name && n.Name != primary && !n.Node.NoFailover && n.Node.Suspended is null
                 && n.Node.State == NodeState.Running
-                && (config.Synchronous.Mode != SynchronousMode.Manual || list.Standbys.Contains(n.Name, StringComparer.OrdinalIgnoreCase) || list.Standbys.Contains("*"))).Select(n => n.Name),
+                && (config.Synchronous.Mode != SynchronousMode.Manual || list.Standbys.Contains(n.Name, StringComparer.OrdinalIgnoreCase)
+                    || list.Standbys.Contains("*")))
+                .Select(n => n.Name),
         ];
         var evidence = string.Create(
             CultureInfo.InvariantCulture,
-            $"commits wait for {needed} standby{(needed == 1 ? "" : "s")} (synchronous.mode {config.Synchronous.Mode.ToString().ToLowerInvariant()}), and without {node.Name} {(left.Length == 0 ? "none is" : $"{string.Join(", ", left)} {(left.Length == 1 ? "is" : "are")}")} left");
+            $"commits wait for {needed} standby{(needed == 1 ? "" : "s")} (synchronous.mode "
+                + $"{config.Synchronous.Mode.ToString().ToLowerInvariant()}), and without {node.Name} "
+                + $"{(left.Length == 0 ? "none is" : $"{string.Join(", ", left)} {(left.Length == 1 ? "is" : "are")}")} left");
         return left.Length >= needed
             ? new("PolicyHolds", CheckStatus.Passed, evidence)
             : new("PolicyHolds", request.Force || IsRelaxed(request, config) ? CheckStatus.Warning : CheckStatus.Failed, evidence,
@@ -106,5 +114,6 @@ internal static class NodeSuspensionChecks
     }
 
     /// <summary>Who leaves may leave: where commits go on with fewer standbys when one is lost, they do when one hands over.</summary>
-    private static bool IsRelaxed(NodeSuspensionRequest request, ClusterConfig config) => request.HandsOver && config.Synchronous.Mode == SynchronousMode.Availability;
+    private static bool IsRelaxed(NodeSuspensionRequest request, ClusterConfig config) =>
+        request.HandsOver && config.Synchronous.Mode == SynchronousMode.Availability;
 }

@@ -5,7 +5,8 @@ namespace PgCluster.Engine.Operations;
 
 /// <summary>Takes a node out of service, or lets it hand its role over. After a run that fails the node is in service as before.</summary>
 internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensionRequest request)
-    : ClusterOperation(cluster, request.Length is { } length ? $"for {length:c}: {request.Why}" : request.Why, request.Actor), IOperation<NodeSuspension?>
+    : ClusterOperation(cluster, request.Length is { } length ? $"for {length:c}: {request.Why}" : request.Why, request.Actor),
+        IOperation<NodeSuspension?>
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
 
@@ -38,27 +39,35 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
 
         var node = request.Node;
         LockStep();
-        Step("suspend", $"take {node} out of service{(request.Length is { } length ? $" for {length:c}" : "")}: never promoted, not read from",
+        Step("suspend",
+            $"take {node} out of service{(request.Length is { } length ? $" for {length:c}" : "")}: never promoted, not read from",
             [node], Options.HealthCheckTimeout, Guarded(SuspendAsync), undo: ("put it back", PutBackAsync));
         if (Plan.To is not null)
         {
-            var budget = Options.LockTimeout + Options.PauseTimeout + Options.MigrateTimeout + (Options.FollowTimeout * 2) + Options.UndoTimeout;
+            var budget = Options.LockTimeout + Options.PauseTimeout + Options.MigrateTimeout + (Options.FollowTimeout * 2)
+                + Options.UndoTimeout;
             Step(StepNames.Failover, $"move the primary from {node} to {Plan.To}", [node], budget, Guarded(FailOverAsync));
         }
 
         if (Config.Synchronous.Mode != SynchronousMode.Manual && request.HandsOver)
         {
-            Step("role", $"wait until another node has the role of {node}, and it is a spare", [node], Options.FollowTimeout, Guarded(WaitUntilSpareAsync));
+            Step(
+                "role", $"wait until another node has the role of {node}, and it is a spare", [node], Options.FollowTimeout,
+                Guarded(WaitUntilSpareAsync));
         }
 
         if (Config.Synchronous.Mode != SynchronousMode.Manual && node != (Plan.To ?? Plan.From))
         {
-            Step("synchronous", $"wait until no commit waits for {node} any more", [node], Options.FollowTimeout, Guarded(WaitUntilUnneededAsync));
+            Step(
+                "synchronous", $"wait until no commit waits for {node} any more", [node], Options.FollowTimeout,
+                Guarded(WaitUntilUnneededAsync));
         }
 
         if (request.Drain)
         {
-            Step("drain", string.Create(CultureInfo.InvariantCulture, $"wait until no client session is left on {node}, {request.DrainTimeout.TotalSeconds:0.###} s at most"),
+            Step("drain", string.Create(
+                CultureInfo.InvariantCulture,
+                $"wait until no client session is left on {node}, {request.DrainTimeout.TotalSeconds:0.###} s at most"),
                 [node], request.DrainTimeout + Options.HealthCheckTimeout, Guarded(DrainAsync));
         }
 
@@ -77,12 +86,20 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             report = report with
             {
                 ErrorReason = Reason.StepTimeout,
-                Error = string.Create(CultureInfo.InvariantCulture, $"it was not done within {request.Limit!.Value.TotalSeconds:0.###} s ({report.Error}); {request.Node} is in service as before"),
+                Error = string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"it was not done within {request.Limit!.Value.TotalSeconds:0.###} s ({report.Error}); "
+                        + $"{request.Node} is in service as before"),
             };
         }
 
         Details = report.Outcome == OperationOutcome.Succeeded ? Details : null;
-        return report with { NewPrimary = _moved?.NewPrimary ?? Plan.From, PausedSeconds = _moved?.PausedSeconds, Timeline = _moved?.Timeline ?? 0 };
+        return report with
+        {
+            NewPrimary = _moved?.NewPrimary ?? Plan.From,
+            PausedSeconds = _moved?.PausedSeconds,
+            Timeline = _moved?.Timeline ?? 0
+        };
     }
 
     private async Task<string> SuspendAsync(CancellationToken cancellationToken)
@@ -97,7 +114,11 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
 
         if (now.From != Plan.From)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{now.From ?? "nobody"} is the primary now, the plan was made when it was {Plan.From ?? "nobody"}") { Target = request.Node };
+            throw new PgClusterException(
+                Reason.PlanStale, $"{now.From ?? "nobody"} is the primary now, the plan was made when it was {Plan.From ?? "nobody"}")
+            {
+                Target = request.Node
+            };
         }
 
         _before = (await NodeSuspensions.ReadAsync(Store, cancellationToken)).GetValueOrDefault(request.Node);
@@ -140,8 +161,11 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         }
 
         return report.Outcome == OperationOutcome.Succeeded
-            ? string.Create(CultureInfo.InvariantCulture, $"{report.NewPrimary} is the primary, clients were paused for {report.PausedSeconds ?? 0:0.000} s; operation {report.Id}")
-            : throw new PgClusterException(report.ErrorReason ?? Reason.RolledBack, $"the failover ended {report.Outcome}: {report.Error}; operation {report.Id}")
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"{report.NewPrimary} is the primary, clients were paused for {report.PausedSeconds ?? 0:0.000} s; operation {report.Id}")
+            : throw new PgClusterException(
+                report.ErrorReason ?? Reason.RolledBack, $"the failover ended {report.Outcome}: {report.Error}; operation {report.Id}")
             {
                 Target = request.Node,
                 Remedy = report.Remedy,
@@ -163,22 +187,29 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         }
 
         static string Those(RoleRecord record, MemberRole role) =>
-            record.Roles.Where(r => r.Value == role).Select(r => r.Key).Order(StringComparer.Ordinal).ToArray() is { Length: > 0 } nodes ? string.Join(", ", nodes) : "none";
+            record.Roles.Where(r => r.Value == role).Select(r => r.Key).Order(StringComparer.Ordinal).ToArray() is { Length: > 0 } nodes
+                ? string.Join(", ", nodes)
+                : "none";
     }
 
-    /// <summary>The leader gives a node that is in service again a role, and puts it back on its list: there would be nothing to wait for.</summary>
+    /// <summary>
+    /// The leader gives a node that is in service again a role, and puts it back on its list: there would be nothing to wait for.
+    /// </summary>
     private async Task RefuseInServiceAsync(string before, CancellationToken cancellationToken)
     {
         if (!(await NodeSuspensions.ReadAsync(Store, cancellationToken)).ContainsKey(request.Node))
         {
             throw new PgClusterException(
-                Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"{request.Node} is in service again, before {before}: {WhyOver()}")) { Target = request.Node };
+                Reason.PlanStale, string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{request.Node} is in service again, before {before}: {WhyOver()}")) { Target = request.Node };
         }
     }
 
     /// <summary>
-    /// Until the leader has put it off its list, and off the record of those that an election would have to ask. Older lists stay there until every node that may lead has what they vouch for: where none but the leader is
-    /// there, nobody could be elected anyway, and waiting would end only when another one comes back.
+    /// Until the leader has put it off its list, and off the record of those that an election would have to ask. Older lists stay there
+    /// until every node that may lead has what they vouch for: where none but the leader is there, nobody could be elected anyway, and
+    /// waiting would end only when another one comes back.
     /// </summary>
     private async Task<string> WaitUntilUnneededAsync(CancellationToken cancellationToken)
     {
@@ -190,7 +221,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             {
                 return policy is null or { Count: 0 }
                     ? "commits wait for nobody"
-                    : string.Create(CultureInfo.InvariantCulture, $"commits wait for {policy.Count} of {string.Join(", ", policy.Standbys)}");
+                    : string.Create(
+                        CultureInfo.InvariantCulture, $"commits wait for {policy.Count} of {string.Join(", ", policy.Standbys)}");
             }
 
             if (policy.Count == 0 && !await IsAnotherStandbyThereAsync(policy.Primary, cancellationToken))
@@ -201,11 +233,13 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
 
-        bool Names(SynchronousPolicyRecord policy) => policy.Primary != request.Node && policy.Standbys.Contains(request.Node, StringComparer.OrdinalIgnoreCase);
+        bool Names(SynchronousPolicyRecord policy) =>
+            policy.Primary != request.Node && policy.Standbys.Contains(request.Node, StringComparer.OrdinalIgnoreCase);
     }
 
     private async Task<bool> IsAnotherStandbyThereAsync(string primary, CancellationToken cancellationToken) =>
-        (await Observer.ObserveNodesAsync(cancellationToken)).Any(n => n.Name != primary && n.Name != request.Node && n.Node is { Role: NodeRole.Standby, State: NodeState.Running });
+        (await Observer.ObserveNodesAsync(cancellationToken))
+            .Any(n => n.Name != primary && n.Name != request.Node && n.Node is { Role: NodeRole.Standby, State: NodeState.Running });
 
     private string WhyOver() => request.Length is { } length && Time.GetUtcNow() >= Details!.Until
         ? string.Create(CultureInfo.InvariantCulture, $"its suspension was for {length.TotalSeconds:0.###} s only; ask for longer")
@@ -227,8 +261,12 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             {
                 Details = Details! with { Sessions = sessions ?? [] };
                 return sessions is null
-                    ? throw new PgClusterException(Reason.PostgresUnavailable, $"{request.Node} does not say which sessions are left") { Target = request.Node }
-                    : string.Create(CultureInfo.InvariantCulture, $"{sessions.Count} sessions are left: {string.Join("; ", sessions.Take(5).Select(Describe))}{(sessions.Count > 5 ? "; …" : "")}");
+                    ? throw new PgClusterException(
+                        Reason.PostgresUnavailable, $"{request.Node} does not say which sessions are left") { Target = request.Node }
+                    : string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{sessions.Count} sessions are left: "
+                            + $"{string.Join("; ", sessions.Take(5).Select(Describe))}{(sessions.Count > 5 ? "; …" : "")}");
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);
@@ -249,5 +287,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     }
 
     private static string Describe(ClientSession session) => string.Create(
-        CultureInfo.InvariantCulture, $"pid {session.Pid} of {session.User} in {session.Database}{(session.Application.Length > 0 ? $" ({session.Application})" : "")}, {session.State}, for {session.AgeSeconds:0} s");
+        CultureInfo.InvariantCulture,
+        $"pid {session.Pid} of {session.User} in {session.Database}{(session.Application.Length > 0 ? $" ({session.Application})" : "")}, "
+            + $"{session.State}, for {session.AgeSeconds:0} s");
 }

@@ -4,7 +4,9 @@ using PgCluster.Engine.Rules;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Decides whether a node may be brought back, and how. Pure: everything it knows is in the view and in what the node's agent found.</summary>
+/// <summary>
+/// Decides whether a node may be brought back, and how. Pure: everything it knows is in the view and in what the node's agent found.
+/// </summary>
 internal static class RepairChecks
 {
     /// <summary>Why the node's agent need not be asked, or null when it has to be: the plan then needs what it finds.</summary>
@@ -33,7 +35,10 @@ internal static class RepairChecks
         [
             .. Checks(view, request),
             decided.Method == RejoinMethod.Impossible
-                ? new("CanComeBack", CheckStatus.Failed, $"{request.Node} cannot come back behind {leader} by {request.Method}: {decided.Why}", "see whether another -Method helps; docs/failures.md says what a copy needs")
+                ? new(
+                    "CanComeBack", CheckStatus.Failed,
+                    $"{request.Node} cannot come back behind {leader} by {request.Method}: {decided.Why}",
+                    "see whether another -Method helps; docs/failures.md says what a copy needs")
                 : new("CanComeBack", CheckStatus.Passed, $"{decided.Method}: {decided.Why}"),
             .. Limits(view, request.Node),
             .. Waiting(view, request.Node, decided.Method),
@@ -89,7 +94,9 @@ internal static class RepairChecks
         var leads = view.Manager.LeaderOf(view);
         if (leads == node || view.Primary?.Name == node)
         {
-            return new("LeadsNot", CheckStatus.Failed, $"{node} leads", "a node that leads needs no repair; Invoke-PgFailover moves the primary away from it", Reason.NodeNeeded);
+            return new(
+                "LeadsNot", CheckStatus.Failed, $"{node} leads",
+                "a node that leads needs no repair; Invoke-PgFailover moves the primary away from it", Reason.NodeNeeded);
         }
 
         var leadership = view.Manager.Has(ManagerCapability.Elections) ? "holds the leader's lease" : $"is it for {view.Manager.Kind}";
@@ -117,15 +124,20 @@ internal static class RepairChecks
     private static IEnumerable<PreflightCheck> Limits(ClusterView view, string node)
     {
         if (view.Nodes.FirstOrDefault(n => n.Name == node)?.Postgres is { } server && view.Primary?.Postgres is { } primary
-            && StandbyLimits.Compare(new RestartNode(node, false, false, server.HotStandbyLimits, server.PendingSettings).LimitsWhen(true), primary.HotStandbyLimits) is { Count: > 0 } shortages)
+            && StandbyLimits.Compare(
+                new RestartNode(node, false, false, server.HotStandbyLimits, server.PendingSettings).LimitsWhen(true),
+                primary.HotStandbyLimits) is { Count: > 0 } shortages)
         {
-            yield return new("Limits", CheckStatus.Warning, $"{node} has {string.Join("; ", shortages)}", "its agent raises the setting, or the server would not start as a standby");
+            yield return new(
+                "Limits", CheckStatus.Warning, $"{node} has {string.Join("; ", shortages)}",
+                "its agent raises the setting, or the server would not start as a standby");
         }
     }
 
     private static IEnumerable<PreflightCheck> Waiting(ClusterView view, string node, RejoinMethod method)
     {
-        if (method != RejoinMethod.Follow && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.SyncState is SyncState.Sync or SyncState.Quorum)
+        if (method != RejoinMethod.Follow
+            && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.SyncState is SyncState.Sync or SyncState.Quorum)
         {
             yield return new("Synchronous", CheckStatus.Warning, $"{node} is a synchronous standby, and is away while it is copied",
                 view.Manager.Has(ManagerCapability.StopsSuspendedNodes)

@@ -5,7 +5,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Has a node's agent bring its server back as a standby. A run that is stopped leaves the node to its agent, or to another repair.</summary>
+/// <summary>
+/// Has a node's agent bring its server back as a standby. A run that is stopped leaves the node to its agent, or to another repair.
+/// </summary>
 internal sealed class RepairOperation(ClusterScope cluster, RepairRequest request)
     : ClusterOperation(cluster, request.Why, request.Actor), IOperation<RepairPlan>
 {
@@ -33,7 +35,8 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
 
         var (name, text, budget) = method switch
         {
-            RepairMethod.Rewind => ("rewind", $"rewind {node} to where {leader} has the same WAL, and let it replicate from there", NoHurry),
+            RepairMethod.Rewind =>
+                ("rewind", $"rewind {node} to where {leader} has the same WAL, and let it replicate from there", NoHurry),
             RepairMethod.Clone => ("clone", $"make a new copy of {leader} that takes the place of the data directory of {node}", NoHurry),
             _ => ("follow", $"let {node} replicate from {leader}", Options.RestartTimeout + Options.FollowTimeout),
         };
@@ -59,7 +62,9 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(Reason.StepTimeout, string.Create(
-                CultureInfo.InvariantCulture, $"the agent of {request.Node} did not say within {Options.FollowTimeout.TotalSeconds:0.###} s what it takes to bring it back")) { Target = request.Node };
+                CultureInfo.InvariantCulture,
+                $"the agent of {request.Node} did not say within {Options.FollowTimeout.TotalSeconds:0.###} s what it takes to "
+                    + $"bring it back")) { Target = request.Node };
         }
     }
 
@@ -70,20 +75,31 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             var primary = await ServerOfAsync(Details.Upstream!, cancellationToken);
             return primary is { Role: NodeRole.Primary, State: NodeState.Running } && primary.Timeline == Details.UpstreamTimeline
                 ? string.Create(CultureInfo.InvariantCulture, $"{Details.Upstream} is the primary on timeline {primary.Timeline}")
-                : throw new PgClusterException(Reason.PlanStale, $"{Details.Upstream} is {primary.Role} and {primary.State} on timeline {primary.Timeline} now, the plan is for timeline {Details.UpstreamTimeline}") { Target = Details.Name };
+                : throw new PgClusterException(
+                    Reason.PlanStale,
+                    $"{Details.Upstream} is {primary.Role} and {primary.State} on timeline {primary.Timeline} now, "
+                        + $"the plan is for timeline {Details.UpstreamTimeline}") { Target = Details.Name };
         }
 
         var leader = await Store.GetLeaderAsync(cancellationToken);
         return leader?.Node == Details.Upstream && leader!.Timeline == Details.UpstreamTimeline
             ? string.Create(CultureInfo.InvariantCulture, $"{leader.Node} leads on timeline {leader.Timeline}")
-            : throw new PgClusterException(Reason.PlanStale, $"{leader?.Node ?? "nobody"} leads now, the plan is for a standby of {Details.Upstream} on timeline {Details.UpstreamTimeline}") { Target = Details.Name };
+            : throw new PgClusterException(
+                Reason.PlanStale,
+                $"{leader?.Node ?? "nobody"} leads now, the plan is for a standby of {Details.Upstream} on timeline "
+                    + $"{Details.UpstreamTimeline}") { Target = Details.Name };
     }
 
     private async Task<string> BringBackAsync(CancellationToken cancellationToken)
     {
         var order = new RejoinOrder(
             request.Method,
-            Details.Method switch { RepairMethod.Follow => RejoinMethod.Follow, RepairMethod.Rewind => RejoinMethod.Rewind, _ => RejoinMethod.Clone },
+            Details.Method switch
+            {
+                RepairMethod.Follow => RejoinMethod.Follow,
+                RepairMethod.Rewind => RejoinMethod.Rewind,
+                _ => RejoinMethod.Clone
+            },
             Details.DiscardedBytes, Details.KeepCopy);
         var outcome = await Peers.Node(Details.Name).RejoinAsync(Token, AddressOf(Details.Upstream!), order, cancellationToken);
         return $"{outcome.Method}: {Details.Why}{(outcome.KeptDirectory is { } kept ? $"; what was discarded is in {kept}" : "")}";
@@ -96,7 +112,8 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         while (true)
         {
             var now = await ServerOfAsync(Details.Name, cancellationToken);
-            if (now is { Role: NodeRole.Standby, State: NodeState.Running } && now.UpstreamAddress == wanted && now.Timeline >= Details.UpstreamTimeline)
+            if (now is { Role: NodeRole.Standby, State: NodeState.Running } && now.UpstreamAddress == wanted
+                && now.Timeline >= Details.UpstreamTimeline)
             {
                 return now.Evidence;
             }

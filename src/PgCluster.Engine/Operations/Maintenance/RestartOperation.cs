@@ -21,7 +21,8 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
 
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck comes first");
 
-    // The takeover of this term would pause under the same id: should the primary not come back, whoever takes over finds clients waiting, and lets them go on.
+    // The takeover of this term would pause under the same id: should the primary not come back, whoever takes over finds clients waiting,
+    // and lets them go on.
     private string PauseId => PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck comes first"));
 
     // The agent keeps its own budgets; this one only has to be longer than they are.
@@ -97,7 +98,8 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         _leader = await Store.GetLeaderAsync(cancellationToken);
         if (_leader?.Node != Primary)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{_leader?.Node ?? "nobody"} leads now, the plan is for a cluster that {Primary} leads");
+            throw new PgClusterException(
+                Reason.PlanStale, $"{_leader?.Node ?? "nobody"} leads now, the plan is for a cluster that {Primary} leads");
         }
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
@@ -112,7 +114,8 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
             var server = await ServerOfAsync(name, cancellationToken);
             if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))
             {
-                throw new PgClusterException(Reason.PlanStale, $"{name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = name };
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = name };
             }
         }
 
@@ -123,7 +126,8 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     {
         _pausedAt = Time.GetTimestamp();
         await Poolers.PauseAsync(poolers, PauseId, Actor, Options, cancellationToken);
-        return string.Create(CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most");
+        return string.Create(
+            CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most");
     }
 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
@@ -135,10 +139,14 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         }
 
         var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken);
-        return string.Create(CultureInfo.InvariantCulture, $"{resumed}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
+        return string.Create(
+            CultureInfo.InvariantCulture, $"{resumed}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
     }
 
-    /// <summary>Not ended by the caller, and not by the loss of the lock: the agent brings back what it has stopped, and the next step must not come before.</summary>
+    /// <summary>
+    /// Not ended by the caller, and not by the loss of the lock: the agent brings back what it has stopped, and the next step must not come
+    /// before.
+    /// </summary>
     private async Task<string> RestartAsync(string node)
     {
         using var budget = new CancellationTokenSource(ToRestart, Time);
@@ -149,7 +157,11 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
 
         await Peers.Node(node).RestartServerAsync(Token, budget.Token);
         var now = await ServerOfAsync(node, budget.Token);
-        return string.Create(CultureInfo.InvariantCulture, $"postmaster {now.PostmasterPid}{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still wait for a restart" : "")}");
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"postmaster "
+                + $"{now.PostmasterPid}"
+                + $"{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still wait for a restart" : "")}");
     }
 
     private async Task<string> StreamAsync(string[] standbys, CancellationToken cancellationToken)
@@ -161,7 +173,9 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
             var synchronous = Synchronous(primary);
             if (missing.Length == 0 && synchronous >= _synchronous)
             {
-                return string.Create(CultureInfo.InvariantCulture, $"{string.Join(", ", standbys)} {(standbys.Length == 1 ? "streams" : "stream")}, {synchronous} synchronous");
+                return string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{string.Join(", ", standbys)} {(standbys.Length == 1 ? "streams" : "stream")}, {synchronous} synchronous");
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);
@@ -171,5 +185,6 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     private async Task<int> CountSynchronousAsync(CancellationToken cancellationToken) =>
         Synchronous(await ServerOfAsync(Primary, cancellationToken));
 
-    private static int Synchronous(PostgresStatus primary) => primary.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum);
+    private static int Synchronous(PostgresStatus primary) =>
+        primary.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum);
 }

@@ -37,11 +37,13 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
 
                 if (own.Postgres is { Data: DataDirectoryState.Empty, CopyObstacle: { } obstacle })
                 {
-                    throw new PgClusterException(Reason.InvalidConfiguration, $"{request.Name} gets no base backup: {obstacle}") { Target = request.Name };
+                    throw new PgClusterException(
+                        Reason.InvalidConfiguration, $"{request.Name} gets no base backup: {obstacle}") { Target = request.Name };
                 }
 
                 var streams = own.Postgres is { State: NodeState.Running, Role: NodeRole.Standby }
-                    && reports.Any(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary } primary && primary.Standbys.Any(s => s.Name == request.Name && s.State == "streaming"));
+                    && reports.Any(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary } primary
+                        && primary.Standbys.Any(s => s.Name == request.Name && s.State == "streaming"));
                 return streams ? null : own.Postgres.Evidence;
             },
             cancellationToken);

@@ -47,7 +47,8 @@ internal static class AdoptedSlots
             yield return Members(facts, primary!, survey, former);
         }
 
-        string[] others = [.. ExternalSlots.Undeclared(survey.Server, facts.Config.Rejoin.ExternalSlots.Concat(former.Select(s => s.Name)))];
+        string[] others =
+            [.. ExternalSlots.Undeclared(survey.Server, facts.Config.Rejoin.ExternalSlots.Concat(former.Select(s => s.Name)))];
         if (others.Length > 0)
         {
             yield return Operations.SlotChecks.Undeclared(primary!, others);
@@ -64,14 +65,17 @@ internal static class AdoptedSlots
                 $"on {primary}: SELECT pg_create_physical_replication_slot('{absent.Name}', true)");
         }
 
-        var needed = present.Union(facts.Nodes.Where(n => n.Name != primary).Select(n => SlotName.Of(n.Name)), StringComparer.Ordinal).Count();
+        var needed = present.Union(facts.Nodes.Where(n => n.Name != primary).Select(n => SlotName.Of(n.Name)), StringComparer.Ordinal)
+            .Count();
         return needed > survey.MaxReplicationSlots
             ? new("MemberSlots", CheckStatus.Failed,
                 string.Create(CultureInfo.InvariantCulture,
-                    $"{primary} needs {needed} slots while its standbys change slots, and max_replication_slots is {survey.MaxReplicationSlots}"),
+                    $"{primary} needs {needed} slots while its standbys change slots, and max_replication_slots is "
+                        + $"{survey.MaxReplicationSlots}"),
                 "raise max_replication_slots and restart the server, or drop unused slots")
             : new("MemberSlots", CheckStatus.Passed,
-                $"each standby moves to its {SlotName.Prefix} slot, and every node then drops {string.Join(", ", former.Select(s => s.Name))}");
+                $"each standby moves to its {SlotName.Prefix} slot, and every node then drops "
+                    + $"{string.Join(", ", former.Select(s => s.Name))}");
     }
 
     private static (string Name, PostgresStatus Server)[] Servers(InitializeFacts facts) =>

@@ -18,13 +18,16 @@ internal static class AdoptionChecks
         var primary = primaries is [var only] ? only.Node : null;
         PreflightCheck[] checks =
         [
-            .. InitializeChecks.Store(facts, "there is nothing to do; see Test-PgCluster"), .. InitializeChecks.Agents(facts), .. OnePrimary(primaries.Select(p => p.Name).ToArray()), .. OneSystem(servers.Select(n => (n.Name, n.Survey)).ToArray()),
+            .. InitializeChecks.Store(facts, "there is nothing to do; see Test-PgCluster"), .. InitializeChecks.Agents(facts),
+            .. OnePrimary(primaries.Select(p => p.Name).ToArray()), .. OneSystem(servers.Select(n => (n.Name, n.Survey)).ToArray()),
             .. Standbys(facts, primary), .. Names(facts, primary), .. Cascades(facts, primary), .. Waiting(facts, primary),
-            .. Successors(facts, primary), .. AdoptedSlots.Checks(facts, primary?.Name), .. Settings(facts), .. Access(facts), .. InitializeChecks.Services(facts), .. InitializeChecks.OtherManagers(facts),
+            .. Successors(facts, primary), .. AdoptedSlots.Checks(facts, primary?.Name), .. Settings(facts), .. Access(facts),
+            .. InitializeChecks.Services(facts), .. InitializeChecks.OtherManagers(facts),
         ];
         return new OperationPlan
         {
-            Kind = OperationKinds.Initialize, Cluster = facts.Config.Name, From = primary?.Name, To = primary?.Name, Revision = facts.Store.Revision, Checks = checks,
+            Kind = OperationKinds.Initialize, Cluster = facts.Config.Name, From = primary?.Name, To = primary?.Name,
+            Revision = facts.Store.Revision, Checks = checks,
         };
     }
 
@@ -33,8 +36,12 @@ internal static class AdoptionChecks
         yield return primaries switch
         {
             [var only] => new("OnePrimary", CheckStatus.Passed, $"{only} runs as the primary"),
-            [] => new("OnePrimary", CheckStatus.Failed, "no node runs as a primary", "start the primary: which one that is, nobody but you can know", Reason.NoPrimary),
-            _ => new("OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", primaries)} run as primaries", "stop the one that must not be it, and make it a standby", Reason.SplitBrain),
+            [] => new(
+                "OnePrimary", CheckStatus.Failed, "no node runs as a primary",
+                "start the primary: which one that is, nobody but you can know", Reason.NoPrimary),
+            _ => new(
+                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", primaries)} run as primaries",
+                "stop the one that must not be it, and make it a standby", Reason.SplitBrain),
         };
     }
 
@@ -43,23 +50,34 @@ internal static class AdoptionChecks
         var systems = nodes.ToLookup(n => n.Survey.Server.SystemIdentifier ?? "unknown", n => n.Name);
         yield return systems.Count <= 1
             ? new("OneSystem", CheckStatus.Passed, $"every server is of database system {systems.FirstOrDefault()?.Key}")
-            : new("OneSystem", CheckStatus.Failed, string.Join("; ", systems.Select(s => $"{string.Join(", ", s)}: {s.Key}")), "take out of the configuration what is of another cluster", Reason.ForeignServer);
+            : new(
+                "OneSystem", CheckStatus.Failed, string.Join("; ", systems.Select(s => $"{string.Join(", ", s)}: {s.Key}")),
+                "take out of the configuration what is of another cluster", Reason.ForeignServer);
     }
 
     private static IEnumerable<PreflightCheck> Standbys(InitializeFacts facts, NodeConfig? primary)
     {
         var server = facts.Nodes.FirstOrDefault(n => n.Name == primary?.Name)?.Survey?.Server;
-        foreach (var (node, survey) in facts.Nodes.Where(n => n.Name != primary?.Name && n.Survey is { Server.Role: not NodeRole.Primary }).Select(n => (n, n.Survey!)))
+        foreach (var (node, survey) in facts.Nodes.Where(n => n.Name != primary?.Name && n.Survey is { Server.Role: not NodeRole.Primary })
+            .Select(n => (n, n.Survey!)))
         {
             yield return survey.Server switch
             {
                 { State: NodeState.Running } standby when server is null || standby.Timeline == server.Timeline =>
                     new("StandbyStreams", CheckStatus.Passed, $"{node.Name} streams from {standby.UpstreamAddress} as {survey.StreamsAs}"),
                 { State: NodeState.Running } standby => new("StandbyStreams", CheckStatus.Failed,
-                    string.Create(CultureInfo.InvariantCulture, $"{node.Name} is on timeline {standby.Timeline}, the primary on {server.Timeline}"), "let it stream from the primary first", Reason.PostgresUnavailable),
-                { State: NodeState.Stopped or NodeState.Crashed } => new("StandbyStreams", CheckStatus.Failed, $"{node.Name} does not run: {survey.Server.Evidence}", "start it", Reason.PostgresUnavailable),
-                { Data: DataDirectoryState.Empty } => new("StandbyStreams", CheckStatus.Warning, $"{node.Name} has no server yet", "its agent makes a copy of the primary as soon as the cluster is initialised"),
-                _ => new("StandbyStreams", CheckStatus.Failed, $"{node.Name} is {survey.Server.State}: {survey.Server.Evidence}", "let it stream from the primary first", Reason.PostgresUnavailable),
+                    string.Create(
+                        CultureInfo.InvariantCulture, $"{node.Name} is on timeline {standby.Timeline}, the primary on {server.Timeline}"),
+                    "let it stream from the primary first", Reason.PostgresUnavailable),
+                { State: NodeState.Stopped or NodeState.Crashed } => new(
+                    "StandbyStreams", CheckStatus.Failed, $"{node.Name} does not run: {survey.Server.Evidence}", "start it",
+                    Reason.PostgresUnavailable),
+                { Data: DataDirectoryState.Empty } => new(
+                    "StandbyStreams", CheckStatus.Warning, $"{node.Name} has no server yet",
+                    "its agent makes a copy of the primary as soon as the cluster is initialised"),
+                _ => new(
+                    "StandbyStreams", CheckStatus.Failed, $"{node.Name} is {survey.Server.State}: {survey.Server.Evidence}",
+                    "let it stream from the primary first", Reason.PostgresUnavailable),
             };
         }
     }
@@ -75,11 +93,14 @@ internal static class AdoptionChecks
         var old = renamed.Where(n => n.Survey!.VersionNumber < ReloadableConnection).ToArray();
         yield return old.Length > 0
             ? new("StreamingNames", CheckStatus.Failed,
-                $"{string.Join(", ", old.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}"))}, and before PostgreSQL 13 only a restart changes that",
+                $"{string.Join(", ", old.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}"))}"
+                    + $", and before PostgreSQL 13 only a restart changes that",
                 "set primary_conninfo with the node's name as application_name and the primary's host of the configuration, and restart it")
             : new("StreamingNames", CheckStatus.Passed, renamed.Length == 0
                 ? "every standby streams from the primary under its node's name"
-                : string.Join(", ", renamed.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}")) + ": a reload changes that to its node's name and the configured host");
+                : string.Join(
+                    ", ", renamed.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}"))
+                    + ": a reload changes that to its node's name and the configured host");
     }
 
     /// <summary>Under management every standby streams from the primary: who has spared it that will want to know.</summary>
@@ -91,13 +112,17 @@ internal static class AdoptionChecks
         }
 
         // The primary may be known to a standby by another address: then it knows the standby.
-        var cascaded = Renamed(facts, primary).Where(n => n.Survey!.Server.UpstreamAddress is { } upstream && upstream != AddressOf(primary!)
-            && (facts.Nodes.Any(o => AddressOf(o.Node) == upstream) || server.Standbys.All(s => s.Name != n.Survey.StreamsAs))).ToArray();
+        var cascaded = Renamed(facts, primary)
+            .Where(n => n.Survey!.Server.UpstreamAddress is { } upstream && upstream != AddressOf(primary!)
+                && (facts.Nodes.Any(o => AddressOf(o.Node) == upstream) || server.Standbys.All(s => s.Name != n.Survey.StreamsAs)))
+            .ToArray();
         yield return cascaded.Length == 0
             ? new("NoCascade", CheckStatus.Passed, "every standby streams from the primary itself")
             : new("NoCascade", CheckStatus.Warning,
-                $"{string.Join(", ", cascaded.Select(n => $"{n.Name} streams from {n.Survey!.Server.UpstreamAddress}"))} and not from the primary: from now on every node streams from {primary!.Name} itself",
-                "see that the primary and its network can feed them all, or take these nodes out of the configuration: then nobody changes where they replicate from");
+                $"{string.Join(", ", cascaded.Select(n => $"{n.Name} streams from {n.Survey!.Server.UpstreamAddress}"))} and not from the "
+                    + $"primary: from now on every node streams from {primary!.Name} itself",
+                "see that the primary and its network can feed them all, or take these nodes out of the configuration: "
+                    + "then nobody changes where they replicate from");
     }
 
     private static string AddressOf(NodeConfig node) => $"{node.Host}:{node.Port.ToString(CultureInfo.InvariantCulture)}";
@@ -112,16 +137,27 @@ internal static class AdoptionChecks
 
         var list = SynchronousList.Parse(server.SynchronousStandbyNames);
         string[] known = [.. facts.Config.Nodes.Select(n => n.Name).Where(n => n != primary!.Name && list.Names(n))];
-        string[] strange = [.. list.Standbys.Where(s => s != "*" && facts.Config.Nodes.All(n => !string.Equals(n.Name, s, StringComparison.OrdinalIgnoreCase)))];
-        var wanted = new SynchronousList(list.Method, list.Count, [.. list.Standbys, .. facts.Config.Nodes.Select(n => n.Name).Where(n => n != primary!.Name && !list.Names(n))]);
+        string[] strange =
+        [
+            .. list.Standbys.Where(
+                s => s != "*" && facts.Config.Nodes.All(n => !string.Equals(n.Name, s, StringComparison.OrdinalIgnoreCase)))
+        ];
+        var wanted = new SynchronousList(
+            list.Method, list.Count,
+            [.. list.Standbys, .. facts.Config.Nodes.Select(n => n.Name).Where(n => n != primary!.Name && !list.Names(n))]);
         yield return list.Count == 0 || list.Names("*") || known.Length >= list.Count
             ? new("SynchronousNames", strange.Length == 0 ? CheckStatus.Passed : CheckStatus.Warning,
-                list.Count == 0 ? "commits wait for no standby" : $"commits wait as {server.SynchronousStandbyNames} says", strange.Length == 0 ? "" : $"{string.Join(", ", strange)} is no node's name: take it out")
-            : new("SynchronousNames", CheckStatus.Failed, $"commits wait as {server.SynchronousStandbyNames} says, which names too few nodes: they would wait for ever for a standby that streams under its node's name",
+                list.Count == 0 ? "commits wait for no standby" : $"commits wait as {server.SynchronousStandbyNames} says",
+                strange.Length == 0 ? "" : $"{string.Join(", ", strange)} is no node's name: take it out")
+            : new("SynchronousNames", CheckStatus.Failed,
+                $"commits wait as {server.SynchronousStandbyNames} says, which names too few nodes: they would wait for ever for a standby "
+                    + $"that streams under its node's name",
                 $"on {primary!.Name} first: ALTER SYSTEM SET synchronous_standby_names = '{wanted.Text}'; SELECT pg_reload_conf()");
     }
 
-    /// <summary>Any standby may be promoted, and then its own synchronous_standby_names applies. Patroni sets it on the primary only.</summary>
+    /// <summary>
+    /// Any standby may be promoted, and then its own synchronous_standby_names applies. Patroni sets it on the primary only.
+    /// </summary>
     private static IEnumerable<PreflightCheck> Successors(InitializeFacts facts, NodeConfig? primary) =>
         facts.Nodes.FirstOrDefault(n => n.Name == primary?.Name)?.Survey?.Server is not { } server ? [] : facts.Nodes
             .Where(n => n is { Node.NoFailover: false, Survey.Server: { Role: NodeRole.Standby, State: NodeState.Running } })
@@ -135,29 +171,47 @@ internal static class AdoptionChecks
         var running = facts.Nodes.Where(n => n.Survey is { VersionNumber: > 0 }).Select(n => (n.Name, Survey: n.Survey!)).ToArray();
         foreach (var (name, survey) in running.Where(n => n.Survey.Server.CopyObstacle is not null).Select(n => (n.Name, n.Survey)))
         {
-            yield return new("CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {name}: {survey.Server.CopyObstacle}", "a node that can neither replicate nor be rewound waits for a person then");
+            yield return new(
+                "CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {name}: {survey.Server.CopyObstacle}",
+                "a node that can neither replicate nor be rewound waits for a person then");
         }
 
-        foreach (var rights in running.Where(n => n.Survey.MissingRights is { Count: > 0 }).ToLookup(n => string.Join(", ", n.Survey.MissingRights!), n => n.Name))
+        foreach (var rights in running.Where(n => n.Survey.MissingRights is { Count: > 0 })
+            .ToLookup(n => string.Join(", ", n.Survey.MissingRights!), n => n.Name))
         {
-            yield return new("AgentRights", CheckStatus.Warning, $"role {facts.Config.Postgres.User} is no superuser on {string.Join(", ", rights)} and lacks {rights.Key}: the first failover, or the return of a node after it, would fail",
+            yield return new("AgentRights", CheckStatus.Warning,
+                $"role {facts.Config.Postgres.User} is no superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
+                    + $"the first failover, or the return of a node after it, would fail",
                 "grant it on the primary; docs/operations.md has the statements, under PostgreSQL");
         }
 
         var hard = running.Where(n => !n.Survey.CanBeRewound).Select(n => n.Name).ToArray();
         yield return hard.Length == 0
             ? new("CanBeRewound", CheckStatus.Passed, "wal_log_hints or data checksums are on")
-            : new("CanBeRewound", CheckStatus.Warning, $"wal_log_hints and data checksums are both off on {string.Join(", ", hard)}: a lost primary is copied anew instead of rewound", "set wal_log_hints = on; it takes effect with that server's next restart");
+            : new(
+                "CanBeRewound", CheckStatus.Warning,
+                $"wal_log_hints and data checksums are both off on {string.Join(", ", hard)}: "
+                    + $"a lost primary is copied anew instead of rewound",
+                "set wal_log_hints = on; it takes effect with that server's next restart");
         var standbys = facts.Nodes.Count - 1;
         var few = running.Where(n => n.Survey.MaxWalSenders < standbys).ToArray();
         var tight = running.Where(n => n.Survey.MaxWalSenders < standbys + 2 || n.Survey.MaxReplicationSlots < standbys).ToArray();
         yield return few.Length > 0
             ? new("ReplicationLimits", CheckStatus.Failed,
-                string.Join("; ", few.Select(n => string.Create(CultureInfo.InvariantCulture, $"max_wal_senders of {n.Name} is {n.Survey.MaxWalSenders}, and {standbys} standbys would stream from it"))), "raise it and restart that server")
+                string.Join("; ", few.Select(n => string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"max_wal_senders of {n.Name} is {n.Survey.MaxWalSenders}, and {standbys} standbys would stream from it"))),
+                "raise it and restart that server")
             : tight.Length > 0
                 ? new("ReplicationLimits", CheckStatus.Warning,
-                    string.Join("; ", tight.Select(n => string.Create(CultureInfo.InvariantCulture, $"{n.Name} has max_wal_senders {n.Survey.MaxWalSenders} and max_replication_slots {n.Survey.MaxReplicationSlots}"))),
-                    string.Create(CultureInfo.InvariantCulture, $"{standbys + 2} senders leave room for a copy, {standbys} slots for every standby; both take effect with the next restart"))
+                    string.Join("; ", tight.Select(n => string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{n.Name} has max_wal_senders {n.Survey.MaxWalSenders} and max_replication_slots "
+                            + $"{n.Survey.MaxReplicationSlots}"))),
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{standbys + 2} senders leave room for a copy, {standbys} slots for every standby; "
+                            + $"both take effect with the next restart"))
                 : new("ReplicationLimits", CheckStatus.Passed, "senders and slots are enough for every standby and a copy");
     }
 
@@ -169,8 +223,12 @@ internal static class AdoptionChecks
             l.Superuser is null ? null : $"{n.Name} as {facts.Config.Postgres.User} at {l.Node}: {l.Superuser}",
         })).OfType<string>().ToArray();
         yield return refused.Length == 0
-            ? new("ReplicationAccess", CheckStatus.Passed, $"every node gets into every other, as {facts.Config.Postgres.ReplicationUser} for replication and as {facts.Config.Postgres.User}")
+            ? new(
+                "ReplicationAccess", CheckStatus.Passed,
+                $"every node gets into every other, as {facts.Config.Postgres.ReplicationUser} for replication and as "
+                    + $"{facts.Config.Postgres.User}")
             : new("ReplicationAccess", CheckStatus.Failed, string.Join("; ", refused),
-                "whoever is the primary one day has to let the others in: see pg_hba.conf, the roles and postgres.password_file", Reason.AccessDenied);
+                "whoever is the primary one day has to let the others in: see pg_hba.conf, the roles and postgres.password_file",
+                Reason.AccessDenied);
     }
 }

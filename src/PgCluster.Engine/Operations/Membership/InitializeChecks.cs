@@ -15,8 +15,11 @@ internal static class InitializeChecks
         {
             (null, null, null) => new("NotInitialized", CheckStatus.Passed, "nobody manages the cluster yet"),
             ({ } identity, _, _) => new("NotInitialized", CheckStatus.Failed,
-                $"it is under management already: {identity.By} made it database system {identity.SystemIdentifier} at {identity.InitializedAt.ToUniversalTime():u}", remedy),
-            _ => new("NotInitialized", CheckStatus.Failed, $"{facts.Leader?.Node ?? facts.LastLeader!.Node} leads it, or did so last", remedy),
+                $"it is under management already: {identity.By} made it database system {identity.SystemIdentifier} at "
+                    + $"{identity.InitializedAt.ToUniversalTime():u}",
+                remedy),
+            _ => new(
+                "NotInitialized", CheckStatus.Failed, $"{facts.Leader?.Node ?? facts.LastLeader!.Node} leads it, or did so last", remedy),
         };
     }
 
@@ -25,42 +28,60 @@ internal static class InitializeChecks
         foreach (var silent in facts.Nodes.Where(n => n.Survey is null))
         {
             yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {silent.Name} does not answer: {silent.Error}",
-                $"start pgcluster supervise --node {silent.Name} there: it leaves the server alone until the cluster is initialised", Reason.AgentUnreachable);
+                $"start pgcluster supervise --node {silent.Name} there: it leaves the server alone until the cluster is initialised",
+                Reason.AgentUnreachable);
         }
 
         if (facts.Nodes.All(n => n.Survey is not null))
         {
-            yield return new("AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {facts.Nodes.Count} agents answer"));
+            yield return new(
+                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {facts.Nodes.Count} agents answer"));
         }
 
         var versions = facts.Nodes.Where(n => n.Survey is not null).ToLookup(n => n.Survey!.AgentVersion ?? "unknown", n => n.Name);
         yield return versions.Count <= 1
             ? new("AgentVersions", CheckStatus.Passed, $"all agents are of version {versions.FirstOrDefault()?.Key}")
-            : new("AgentVersions", CheckStatus.Warning, string.Join("; ", versions.Select(v => $"{string.Join(", ", v)}: {v.Key}")), "bring all agents to one version");
+            : new(
+                "AgentVersions", CheckStatus.Warning, string.Join("; ", versions.Select(v => $"{string.Join(", ", v)}: {v.Key}")),
+                "bring all agents to one version");
     }
 
-    /// <summary>Units that are still armed only warn: they may be disarmed after the adoption, and Test-PgCluster fails until then.</summary>
+    /// <summary>
+    /// Units that are still armed only warn: they may be disarmed after the adoption, and Test-PgCluster fails until then.
+    /// </summary>
     public static IEnumerable<PreflightCheck> Services(InitializeFacts facts)
     {
-        (string, NextStart?)[] running = [.. facts.Nodes.Where(n => n.Survey is { VersionNumber: > 0 }).Select(n => (n.Name, n.Survey!.NextStart))];
+        (string, NextStart?)[] running =
+            [.. facts.Nodes.Where(n => n.Survey is { VersionNumber: > 0 }).Select(n => (n.Name, n.Survey!.NextStart))];
 
         // An agent of an earlier version knows only the unit's name.
-        var keepers = facts.Nodes.Where(n => n.Survey is { Service: not null, NextStart.Units: null } or { Service: not null, NextStart: null })
+        var keepers = facts.Nodes.Where(
+            n => n.Survey is { Service: not null, NextStart.Units: null } or { Service: not null, NextStart: null })
             .Select(n => NextStartChecks.KeptBy(n.Name, n.Survey!.Service!)).Concat(NextStartChecks.Keepers(running));
         var none = new PreflightCheck(NextStartChecks.LetsGo, CheckStatus.Passed, "no systemd service has started these servers");
 
         // AgentAnswers reports the nodes of which nothing is known.
-        return [.. NextStartChecks.Run(running, CheckStatus.Warning), .. facts.Nodes.All(n => n.Survey is not null) ? keepers.DefaultIfEmpty(none) : keepers];
+        return
+        [
+            .. NextStartChecks.Run(running, CheckStatus.Warning),
+            .. facts.Nodes.All(n => n.Survey is not null) ? keepers.DefaultIfEmpty(none) : keepers
+        ];
     }
 
     public static IEnumerable<PreflightCheck> OtherManagers(InitializeFacts facts)
     {
-        var sessions = facts.Nodes.Where(n => n.Survey?.ManagerSessions is { Count: > 0 }).Select(n => $"{n.Name}: {string.Join(", ", n.Survey!.ManagerSessions!)}").ToArray();
-        var programs = facts.Nodes.Where(n => n.Survey?.ManagerPrograms is { Count: > 0 }).Select(n => $"{n.Name}: {string.Join(", ", n.Survey!.ManagerPrograms!)}").ToArray();
+        var sessions = facts.Nodes.Where(n => n.Survey?.ManagerSessions is { Count: > 0 })
+            .Select(n => $"{n.Name}: {string.Join(", ", n.Survey!.ManagerSessions!)}").ToArray();
+        var programs = facts.Nodes.Where(n => n.Survey?.ManagerPrograms is { Count: > 0 })
+            .Select(n => $"{n.Name}: {string.Join(", ", n.Survey!.ManagerPrograms!)}").ToArray();
         yield return sessions.Length > 0
-            ? new("NoOtherManager", CheckStatus.Failed, $"another manager works in these servers ({string.Join("; ", sessions)})", "stop it and keep it from starting again: two managers would promote against each other")
+            ? new(
+                "NoOtherManager", CheckStatus.Failed, $"another manager works in these servers ({string.Join("; ", sessions)})",
+                "stop it and keep it from starting again: two managers would promote against each other")
             : programs.Length > 0
-                ? new("NoOtherManager", CheckStatus.Warning, $"another manager runs on these hosts ({string.Join("; ", programs)})", "make sure that it does not manage these servers")
+                ? new(
+                    "NoOtherManager", CheckStatus.Warning, $"another manager runs on these hosts ({string.Join("; ", programs)})",
+                    "make sure that it does not manage these servers")
                 : new("NoOtherManager", CheckStatus.Passed, "no other manager is to be seen");
     }
 }

@@ -5,7 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Takes a streaming cluster under management, or makes a new one.</summary>
-internal sealed class InitializeOperation(ClusterScope cluster, InitializeRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+internal sealed class InitializeOperation(ClusterScope cluster, InitializeRequest request)
+    : ClusterOperation(cluster, request.Why, request.Actor)
 {
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
 
@@ -37,11 +38,15 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     {
         LockStep();
         Step("recheck", "are the data directories still empty?", All, ToNotice, Guarded(RecheckAsync));
-        Step("initdb", $"make a server of {Primary.Name} beside {Primary.DataDirectory}: checksums, locale {request.Locale}, encoding {request.Encoding}",
+        Step("initdb",
+            $"make a server of {Primary.Name} beside {Primary.DataDirectory}: checksums, locale {request.Locale}, "
+                + $"encoding {request.Encoding}",
             [Primary.Name], request.Timeout, Guarded(MakeAsync), undo: ("remove it; nothing else is touched", DiscardAsync));
         Step("begin", "put it in the data directory's place: from here on its agent starts it", [Primary.Name], ToNotice,
             Guarded(BeginAsync), pointOfNoReturn: true);
-        Step("lead", $"wait until {Primary.Name} leads and is published", [Primary.Name], ToNotice + Options.RestartTimeout, Guarded(LeadAsync));
+        Step(
+            "lead", $"wait until {Primary.Name} leads and is published", [Primary.Name], ToNotice + Options.RestartTimeout,
+            Guarded(LeadAsync));
         Step("stream", "wait until the other nodes have copied it and stream from it", Others, request.Timeout,
             Guarded(ct => StreamAsync(request.Timeout, ct)));
     }
@@ -83,7 +88,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     {
         // An agent asks every other server in turn, each within postgres.connect_timeout.
         using var budget = new TimeLimit(Options.HealthCheckTimeout + (4 * Config.Postgres.ConnectTimeout), Time, cancellationToken);
-        UpstreamAddress[] others = [.. Config.Nodes.Where(n => n.Name != node.Name).Select(n => new UpstreamAddress(n.Name, n.Host, n.Port))];
+        UpstreamAddress[] others =
+            [.. Config.Nodes.Where(n => n.Name != node.Name).Select(n => new UpstreamAddress(n.Name, n.Host, n.Port))];
         try
         {
             return new SurveyedNode(node, await Peers.Node(node.Name).SurveyAsync(others, budget.Token), "");
@@ -106,7 +112,9 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             || !now.Steps.Select(s => (s.Name, s.Node)).SequenceEqual(Plan.Steps.Select(s => (s.Name, s.Node))))
         {
             var changed = now.Checks.FirstOrDefault(c => c.Status == CheckStatus.Failed);
-            throw new PgClusterException(changed?.Reason ?? Reason.PlanStale, changed is null ? "the servers have changed since the plan was made" : $"{changed.Name}: {changed.Evidence}");
+            throw new PgClusterException(
+                changed?.Reason ?? Reason.PlanStale,
+                changed is null ? "the servers have changed since the plan was made" : $"{changed.Name}: {changed.Evidence}");
         }
 
         foreach (var node in facts.Nodes)
@@ -196,7 +204,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 {
                     throw new PgClusterException(
                         Reason.StepTimeout,
-                        $"{node} still has slot {left.Name}, which retains WAL. The agents keep trying; see their logs. An agent of an older "
+                        $"{node} still has slot {left.Name}, which retains WAL. The agents keep trying; see their logs. "
+                        + $"An agent of an older "
                         + "version does not replace slots: upgrade it with Update-PgDaemon")
                     {
                         Target = node,
@@ -231,8 +240,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 throw new PgClusterException(
                     Reason.StepTimeout,
                     missing.Length > 0
-                        ? $"{string.Join(", ", missing)} do not stream from {Primary.Name} yet; the log of their agents says why, and they go on trying"
-                        : $"{string.Join(", ", changing)} do not stream through their slots on {Primary.Name} yet; the log of their agents says why, and they go on trying")
+                        ? $"{string.Join(", ", missing)} do not stream from {Primary.Name} yet; the log of their agents says why, "
+                            + $"and they go on trying"
+                        : $"{string.Join(", ", changing)} do not stream through their slots on {Primary.Name} yet; "
+                            + $"the log of their agents says why, and they go on trying")
                 {
                     Target = missing.Concat(changing).First(),
                 };
@@ -247,14 +258,19 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         }
 
         var restarted = (await LookAsync(cancellationToken)).Nodes
-            .Where(n => _startedAt[n.Name] is { } before && n.Survey is { } survey && survey.StartedAt != before).Select(n => n.Name).ToArray();
+            .Where(n => _startedAt[n.Name] is { } before && n.Survey is { } survey && survey.StartedAt != before).Select(n => n.Name)
+            .ToArray();
         return restarted.Length == 0
             ? $"{string.Join(", ", standbys)} stream; no server was restarted"
             : $"{string.Join(", ", standbys)} stream; {string.Join(", ", restarted)} restarted meanwhile";
     }
 
-    /// <summary>Who streams and will connect once more, through the slot that the primary keeps for it: an operation that came right after would find it gone.</summary>
-    private async Task<IReadOnlyList<string>> ChangingSlotsAsync(IEnumerable<string> standbys, PostgresStatus primary, CancellationToken cancellationToken)
+    /// <summary>
+    /// Who streams and will connect once more, through the slot that the primary keeps for it: an operation that came right after would
+    /// find it gone.
+    /// </summary>
+    private async Task<IReadOnlyList<string>> ChangingSlotsAsync(
+        IEnumerable<string> standbys, PostgresStatus primary, CancellationToken cancellationToken)
     {
         var changing = new List<string>();
         foreach (var name in standbys.Where(_ => Config.Rejoin.Slots))

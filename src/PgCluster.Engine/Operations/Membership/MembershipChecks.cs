@@ -10,7 +10,11 @@ internal static class MembershipChecks
 {
     public static OperationPlan Add(MembershipFacts facts, AddNodeRequest request)
     {
-        PreflightCheck[] checks = [.. Common(facts), .. WellFormed(request), .. Free(facts.Config, request), .. Paths(facts.File, request), .. Rules(facts.Config, facts.With(request.Name, RecordOf(request)))];
+        PreflightCheck[] checks =
+        [
+            .. Common(facts), .. WellFormed(request), .. Free(facts.Config, request), .. Paths(facts.File, request),
+            .. Rules(facts.Config, facts.With(request.Name, RecordOf(request)))
+        ];
         return Plan(OperationKinds.AddNode, facts, checks);
     }
 
@@ -19,7 +23,8 @@ internal static class MembershipChecks
         var node = facts.Config.Nodes.FirstOrDefault(n => n.Name == request.Name);
         PreflightCheck[] checks = node is null
             ? [Unknown(facts, request.Name)]
-            : [.. Common(facts), .. NotInCharge(facts.View, request.Name), .. Durable(facts, request.Name), .. Beside(facts.Config, request.Name),
+            : [.. Common(facts), .. NotInCharge(facts.View, request.Name), .. Durable(facts, request.Name),
+                .. Beside(facts.Config, request.Name),
                 .. Rules(facts.Config, facts.With(request.Name, new MemberRecord { Removed = true }))];
         return Plan(OperationKinds.RemoveNode, facts, checks);
     }
@@ -73,16 +78,21 @@ internal static class MembershipChecks
     };
 
     private static PreflightCheck Unknown(MembershipFacts facts, string name) => new(
-        "NodeKnown", CheckStatus.Failed, $"no node is named {name}; there are {string.Join(", ", facts.Config.Nodes.Select(n => n.Name))}", "see Get-PgClusterNode", Reason.NodeNotFound);
+        "NodeKnown", CheckStatus.Failed, $"no node is named {name}; there are {string.Join(", ", facts.Config.Nodes.Select(n => n.Name))}",
+        "see Get-PgClusterNode", Reason.NodeNotFound);
 
     private static IEnumerable<PreflightCheck> Managed(MembershipFacts facts)
     {
         yield return facts.View.Store.HasQuorum
             ? new("StoreQuorum", CheckStatus.Passed, "a linearizable read is answered")
-            : new("StoreQuorum", CheckStatus.Failed, "a linearizable read fails", "bring etcd's majority back first: without it nothing may change", Reason.NoQuorum);
+            : new(
+                "StoreQuorum", CheckStatus.Failed, "a linearizable read fails",
+                "bring etcd's majority back first: without it nothing may change", Reason.NoQuorum);
         yield return facts.Initialized
             ? new("Initialized", CheckStatus.Passed, "the cluster is under management")
-            : new("Initialized", CheckStatus.Failed, "the cluster is not under management yet", "run Initialize-PgCluster first", Reason.NotInitialized);
+            : new(
+                "Initialized", CheckStatus.Failed, "the cluster is not under management yet", "run Initialize-PgCluster first",
+                Reason.NotInitialized);
     }
 
     private static IEnumerable<PreflightCheck> Common(MembershipFacts facts)
@@ -95,8 +105,12 @@ internal static class MembershipChecks
         yield return facts.View.RunningPrimaries.Select(n => n.Name).ToArray() switch
         {
             [var only] => new("OnePrimary", CheckStatus.Passed, $"{only} runs as the primary"),
-            [] => new("OnePrimary", CheckStatus.Failed, facts.View.NoPrimaryEvidence, "see Get-PgClusterNode; change the nodes when there is a primary", Reason.NoPrimary),
-            var several => new("OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", several)} run as primaries", "stop the one that does not lead", Reason.SplitBrain),
+            [] => new(
+                "OnePrimary", CheckStatus.Failed, facts.View.NoPrimaryEvidence,
+                "see Get-PgClusterNode; change the nodes when there is a primary", Reason.NoPrimary),
+            var several => new(
+                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", several)} run as primaries", "stop the one that does not lead",
+                Reason.SplitBrain),
         };
     }
 
@@ -122,7 +136,10 @@ internal static class MembershipChecks
         if (MemberOverlay.New(request.Name, RecordOf(request)) is { } asked && MemberRule.WithOwnPaths(file, asked, _ => false) is var taken
             && (taken.DataDirectory != asked.DataDirectory || (asked.LogFile.Length > 0 && taken.LogFile != asked.LogFile)))
         {
-            yield return new("Paths", CheckStatus.Warning, $"an agent with this configuration file takes {taken.DataDirectory} and {(taken.LogFile.Length > 0 ? taken.LogFile : "the usual log")}: its file goes before etcd, and a log from etcd has to end in .log",
+            yield return new("Paths", CheckStatus.Warning,
+                $"an agent with this configuration file takes {taken.DataDirectory} and "
+                    + $"{(taken.LogFile.Length > 0 ? taken.LogFile : "the usual log")}: its file goes before etcd, and a log from etcd has "
+                    + $"to end in .log",
                 $"write data_directory and log_file into the file on {request.Name}");
         }
     }
@@ -131,15 +148,21 @@ internal static class MembershipChecks
     {
         if (config.Nodes.FirstOrDefault(n => string.Equals(n.Name, request.Name, StringComparison.OrdinalIgnoreCase)) is { } same)
         {
-            yield return new("NameIsFree", CheckStatus.Failed, $"{same.Name} is a member already, at {same.Host}:{same.Port}", "choose another name, or remove that one first", Reason.InvalidArgument);
+            yield return new(
+                "NameIsFree", CheckStatus.Failed, $"{same.Name} is a member already, at {same.Host}:{same.Port}",
+                "choose another name, or remove that one first", Reason.InvalidArgument);
             yield break;
         }
 
         yield return new("NameIsFree", CheckStatus.Passed, $"no member is named {request.Name}");
-        var taken = config.Nodes.SelectMany(n => new[] { (n.Name, Address: new HostPort(n.Host, n.Port)), (n.Name, Address: n.Agent), (n.Name, Address: n.Http) }).ToLookup(a => a.Address, a => a.Name);
+        var taken = config.Nodes.SelectMany(
+            n => new[] { (n.Name, Address: new HostPort(n.Host, n.Port)), (n.Name, Address: n.Agent), (n.Name, Address: n.Http) })
+            .ToLookup(a => a.Address, a => a.Name);
         HostPort?[] wanted = [new HostPort(request.Host, request.Port), HostPort.TryParse(request.Agent), HostPort.TryParse(request.Http)];
         var clash = wanted.OfType<HostPort>().Where(taken.Contains).Select(a => $"{a} is of {taken[a].First()}")
-            .Concat(wanted.Distinct().Count() < wanted.Length ? ["PostgreSQL, agent API and HTTP need an address each"] : Array.Empty<string>()).ToArray();
+            .Concat(
+                wanted.Distinct().Count() < wanted.Length ? ["PostgreSQL, agent API and HTTP need an address each"] : Array.Empty<string>())
+            .ToArray();
         yield return clash.Length == 0
             ? new("AddressIsFree", CheckStatus.Passed, "no member uses its addresses")
             : new("AddressIsFree", CheckStatus.Failed, string.Join("; ", clash), "give each its own", Reason.InvalidArgument);
@@ -152,21 +175,26 @@ internal static class MembershipChecks
         var broken = ConfigRules.Check(after).Select(v => v.Message).Where(m => !known.Contains(m)).ToArray();
         yield return broken.Length == 0
             ? new("Configuration", CheckStatus.Passed, "the configuration holds together with these nodes")
-            : new("Configuration", CheckStatus.Failed, string.Join("; ", broken), "change the configuration first", Reason.InvalidConfiguration);
+            : new(
+                "Configuration", CheckStatus.Failed, string.Join("; ", broken), "change the configuration first",
+                Reason.InvalidConfiguration);
     }
 
     private static IEnumerable<PreflightCheck> NotInCharge(ClusterView view, string name)
     {
         var leads = view.Leader?.Node == name;
         yield return leads || view.RunningPrimaries.Any(n => n.Name == name)
-            ? new("NotThePrimary", CheckStatus.Failed, $"{name} {(leads ? "leads" : "runs as a primary")}", "move the primary role first: Invoke-PgFailover", Reason.TargetNotEligible)
+            ? new(
+                "NotThePrimary", CheckStatus.Failed, $"{name} {(leads ? "leads" : "runs as a primary")}",
+                "move the primary role first: Invoke-PgFailover", Reason.TargetNotEligible)
             : new("NotThePrimary", CheckStatus.Passed, $"{view.Leader?.Node ?? view.Primary?.Name} leads");
     }
 
     private static PreflightCheck WellFormed(SetNodeRequest request) => request switch
     {
         { FailureDomain: null, Weight: null, NoFailover: null } => new(
-            "WellFormed", CheckStatus.Failed, "nothing is given that could be set", "give a failure domain, a weight or whether it may lead", Reason.InvalidArgument),
+            "WellFormed", CheckStatus.Failed, "nothing is given that could be set",
+            "give a failure domain, a weight or whether it may lead", Reason.InvalidArgument),
         { FailureDomain: { } domain } when ConfigKinds.Text.Parse(domain, null).Expected is { } text => new(
             "WellFormed", CheckStatus.Failed, $"the failure domain is not {text}", "correct it", Reason.InvalidArgument),
         _ => new("WellFormed", CheckStatus.Passed, "there is something to set"),
@@ -179,19 +207,28 @@ internal static class MembershipChecks
         var left = after.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray();
         yield return left switch
         {
-            [] => new("SomebodyMayLead", CheckStatus.Failed, $"no node could lead: {name} is the only one that may", "let another one lead first; Suspend-PgCluster keeps agents from failing over for a while",
+            [] => new("SomebodyMayLead", CheckStatus.Failed, $"no node could lead: {name} is the only one that may",
+                "let another one lead first; Suspend-PgCluster keeps agents from failing over for a while",
                 Reason.NoEligibleCandidate),
-            [var only] when only == primary => new("SomebodyMayLead", CheckStatus.Warning, $"only {only} may lead then, which does: nobody takes over when it is lost", "let another one lead too"),
+            [var only] when only == primary => new(
+                "SomebodyMayLead", CheckStatus.Warning, $"only {only} may lead then, which does: nobody takes over when it is lost",
+                "let another one lead too"),
             [var only] => new("SomebodyMayLead", CheckStatus.Warning, $"only {only} may lead then", "let another one lead too"),
             _ => new("SomebodyMayLead", CheckStatus.Passed, $"{string.Join(", ", left)} may lead"),
         };
         if (name == primary)
         {
-            yield return new("NotThePrimary", CheckStatus.Warning, $"{name} leads, and goes on until it is moved or lost; it is not elected again then", "move the primary: Invoke-PgFailover");
+            yield return new(
+                "NotThePrimary", CheckStatus.Warning, $"{name} leads, and goes on until it is moved or lost; it is not elected again then",
+                "move the primary: Invoke-PgFailover");
         }
-        else if (facts.Config.Synchronous.Mode == SynchronousMode.Manual && facts.View.Primary is { Postgres: { } server } && SynchronousList.Parse(server.SynchronousStandbyNames).Names(name))
+        else if (facts.Config.Synchronous.Mode == SynchronousMode.Manual && facts.View.Primary is { Postgres: { } server }
+            && SynchronousList.Parse(server.SynchronousStandbyNames).Names(name))
         {
-            yield return new("NotWaitedFor", CheckStatus.Warning, $"synchronous_standby_names of {primary} names {name}: what only it acknowledged would be lost with {primary}", "take it out of the list, on every node");
+            yield return new(
+                "NotWaitedFor", CheckStatus.Warning,
+                $"synchronous_standby_names of {primary} names {name}: what only it acknowledged would be lost with {primary}",
+                "take it out of the list, on every node");
         }
     }
 
@@ -208,15 +245,23 @@ internal static class MembershipChecks
         yield return !list.Names(name) || list.Names("*")
             ? new("NotWaitedFor", CheckStatus.Passed, $"synchronous_standby_names of {facts.View.Primary.Name} does not name {name}")
             : left < list.Count
-                ? new("NotWaitedFor", CheckStatus.Failed, $"synchronous_standby_names of {facts.View.Primary.Name} is {primary.SynchronousStandbyNames}: without {name} commits would wait for ever", "change it first")
-                : new("NotWaitedFor", CheckStatus.Warning, $"synchronous_standby_names of {facts.View.Primary.Name} still names {name}", "take it out of the list, on every node");
+                ? new(
+                    "NotWaitedFor", CheckStatus.Failed,
+                    $"synchronous_standby_names of {facts.View.Primary.Name} is {primary.SynchronousStandbyNames}: "
+                        + $"without {name} commits would wait for ever",
+                    "change it first")
+                : new(
+                    "NotWaitedFor", CheckStatus.Warning, $"synchronous_standby_names of {facts.View.Primary.Name} still names {name}",
+                    "take it out of the list, on every node");
     }
 
     private static IEnumerable<PreflightCheck> Beside(ClusterConfig config, string name)
     {
         foreach (var pooler in config.Poolers.Where(p => p.Node == name))
         {
-            yield return new("PoolerBeside", CheckStatus.Warning, $"nobody pauses pooler {pooler.Name} any more, which stands beside {name}", "lead clients elsewhere and stop it");
+            yield return new(
+                "PoolerBeside", CheckStatus.Warning, $"nobody pauses pooler {pooler.Name} any more, which stands beside {name}",
+                "lead clients elsewhere and stop it");
         }
 
         if (!config.Nodes.Any(n => n.Name != name && !n.NoFailover) || config.Nodes.Count(n => n.Name != name) < 2)

@@ -14,9 +14,12 @@ internal sealed record MembershipFacts(ClusterConfig File, Members Members, Clus
     public ClusterConfig Config { get; } = MemberOverlay.Apply(File, Members);
 
     public ClusterConfig After(SetNodeRequest request) => With(
-        request.Name, NodeSettings.Change(Members.Records.GetValueOrDefault(request.Name) ?? new MemberRecord(), MembershipChecks.RecordOf(request)));
+        request.Name,
+        NodeSettings.Change(Members.Records.GetValueOrDefault(request.Name) ?? new MemberRecord(), MembershipChecks.RecordOf(request)));
 
     /// <summary>The configuration with one member as it is going to be.</summary>
     public ClusterConfig With(string name, MemberRecord record) => MemberOverlay.ApplyUnchecked(File, new Members(
-        new Dictionary<string, MemberRecord>(Members.Without(MemberRule.Refused(File, Members).Keys).Records, StringComparer.Ordinal) { [name] = record }, Members.Revision));
+        new Dictionary<string, MemberRecord>(
+            Members.Without(MemberRule.Refused(File, Members).Keys).Records, StringComparer.Ordinal) { [name] = record },
+        Members.Revision));
 }

@@ -48,7 +48,9 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             : throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed since the plan was made") { Target = name };
     }
 
-    /// <summary>Under the lock for the moment of the write only: a copy may take hours, and a failover must be possible meanwhile.</summary>
+    /// <summary>
+    /// Under the lock for the moment of the write only: a copy may take hours, and a failover must be possible meanwhile.
+    /// </summary>
     protected StepAction WriteLocked(string result, Func<MemberRecord, MemberRecord> change) => async cancellationToken =>
     {
         try
@@ -78,7 +80,8 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
                 : [new StoreOperation.Put(_key, json)],
             cancellationToken);
         _written = commit.Succeeded ? commit.Revision
-            : throw new PgClusterException(Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name, IsUndoSafe = true };
+            : throw new PgClusterException(
+                Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name, IsUndoSafe = true };
         return $"{result} since revision {_written}";
     }
 
@@ -123,7 +126,9 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
         {
             if (Time.GetElapsedTime(began) > 0.9 * budget)
             {
-                throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"not within {0.9 * budget.TotalSeconds:0.#} s: {what}")) { Target = name };
+                throw new PgClusterException(
+                    Reason.StepTimeout,
+                    string.Create(CultureInfo.InvariantCulture, $"not within {0.9 * budget.TotalSeconds:0.#} s: {what}")) { Target = name };
             }
 
             await Task.Delay(Poll, Time, cancellationToken);
@@ -158,10 +163,12 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     private async Task<string> AgentsAsync(string[] agents, TimeSpan budget, CancellationToken cancellationToken)
     {
         // An agent that is down reads the members when it starts.
-        var speaking = (await Store.GetReportsAsync(cancellationToken)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal).ToArray();
+        var speaking = (await Store.GetReportsAsync(cancellationToken)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal)
+            .ToArray();
         await UntilAsync(
             budget,
-            reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal).ToArray() is { Length: > 0 } missing
+            reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal)
+                .ToArray() is { Length: > 0 } missing
                 ? $"{string.Join(", ", missing)} do not work with the new nodes yet"
                 : null,
             cancellationToken);
@@ -179,7 +186,10 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             [new StoreCondition.ModRevisionIs(_key, _written)],
             [_before is { } before ? new StoreOperation.Put(_key, before.Value) : new StoreOperation.Delete(_key)],
             cancellationToken);
-        return commit.Succeeded ? "as it was" : throw new PgClusterException(Reason.PlanStale, $"{_key} was written by somebody else meanwhile: it stays so") { Target = name };
+        return commit.Succeeded
+            ? "as it was"
+            : throw new PgClusterException(
+                Reason.PlanStale, $"{_key} was written by somebody else meanwhile: it stays so") { Target = name };
     }
 
     private static bool IsSilence(PgClusterException e) => e.Reason is Reason.StoreUnavailable or Reason.NoQuorum;

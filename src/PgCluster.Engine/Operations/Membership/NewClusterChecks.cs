@@ -19,11 +19,22 @@ internal static class NewClusterChecks
         var first = First(facts.Config, request.Primary);
         PreflightCheck[] checks =
         [
-            .. InitializeChecks.Store(facts, $"choose another etcd.namespace; or, when that cluster is gone for good, delete what etcd has below {facts.Config.Etcd.Namespace}"),
-            .. InitializeChecks.Agents(facts), .. Directories(facts), .. Possible(facts), .. Versions(facts), .. FirstServer(facts.Config, first), .. Copies(facts), .. Access(facts.Config),
+            .. InitializeChecks.Store(
+                facts,
+                $"choose another etcd.namespace; or, when that cluster is gone for good, delete what etcd has below "
+                    + $"{facts.Config.Etcd.Namespace}"),
+            .. InitializeChecks.Agents(facts), .. Directories(facts), .. Possible(facts), .. Versions(facts),
+            .. FirstServer(facts.Config, first), .. Copies(facts), .. Access(facts.Config),
             .. InitializeChecks.OtherManagers(facts),
         ];
-        return new OperationPlan { Kind = OperationKinds.Create, Cluster = facts.Config.Name, To = first?.Name, Revision = facts.Store.Revision, Checks = checks };
+        return new OperationPlan
+        {
+            Kind = OperationKinds.Create,
+            Cluster = facts.Config.Name,
+            To = first?.Name,
+            Revision = facts.Store.Revision,
+            Checks = checks
+        };
     }
 
     /// <summary>The node whose server is made first; null when none may lead.</summary>
@@ -33,13 +44,17 @@ internal static class NewClusterChecks
 
     private static IEnumerable<PreflightCheck> Directories(InitializeFacts facts)
     {
-        foreach (var (node, server) in facts.Nodes.Where(n => n.Survey is { Server.Data: not DataDirectoryState.Empty }).Select(n => (n.Node, n.Survey!.Server)))
+        foreach (var (node, server) in facts.Nodes.Where(n => n.Survey is { Server.Data: not DataDirectoryState.Empty })
+            .Select(n => (n.Node, n.Survey!.Server)))
         {
             yield return new(
                 "EmptyDirectory", CheckStatus.Failed,
-                server.Data == DataDirectoryState.Cluster ? $"{node.Name} has a server already in {node.DataDirectory}" : $"{node.Name}: {server.Evidence}",
                 server.Data == DataDirectoryState.Cluster
-                    ? "a cluster that is there already is taken under management by Initialize-PgCluster without -New; else move that directory away yourself"
+                    ? $"{node.Name} has a server already in {node.DataDirectory}"
+                    : $"{node.Name}: {server.Evidence}",
+                server.Data == DataDirectoryState.Cluster
+                    ? "a cluster that is there already is taken under management by Initialize-PgCluster without -New; "
+                        + "else move that directory away yourself"
                     : "move what is in that directory away yourself, or name another in the configuration");
         }
 
@@ -51,7 +66,8 @@ internal static class NewClusterChecks
 
     private static IEnumerable<PreflightCheck> Possible(InitializeFacts facts)
     {
-        var obstacles = facts.Nodes.Where(n => n.Survey?.NewServer?.Obstacle is not null).Select(n => $"{n.Name}: {n.Survey!.NewServer!.Obstacle}").ToArray();
+        var obstacles = facts.Nodes.Where(n => n.Survey?.NewServer?.Obstacle is not null)
+            .Select(n => $"{n.Name}: {n.Survey!.NewServer!.Obstacle}").ToArray();
         yield return obstacles.Length > 0
             ? new("CanBeMade", CheckStatus.Failed, string.Join("; ", obstacles), "put that right on the node; nothing was changed")
             : new("CanBeMade", CheckStatus.Passed, "PostgreSQL is installed, and its user may write where the data directories are to be");
@@ -59,10 +75,14 @@ internal static class NewClusterChecks
 
     private static IEnumerable<PreflightCheck> Versions(InitializeFacts facts)
     {
-        var versions = facts.Nodes.Where(n => n.Survey?.NewServer is { Version: > 0 }).ToLookup(n => n.Survey!.NewServer!.Version, n => n.Name);
+        var versions = facts.Nodes.Where(n => n.Survey?.NewServer is { Version: > 0 })
+            .ToLookup(n => n.Survey!.NewServer!.Version, n => n.Name);
         yield return versions.Count <= 1
-            ? new("OneVersion", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"every node has PostgreSQL {versions.FirstOrDefault()?.Key}"))
-            : new("OneVersion", CheckStatus.Failed, string.Join("; ", versions.Select(v => string.Create(CultureInfo.InvariantCulture, $"{string.Join(", ", v)}: PostgreSQL {v.Key}"))),
+            ? new(
+                "OneVersion", CheckStatus.Passed,
+                string.Create(CultureInfo.InvariantCulture, $"every node has PostgreSQL {versions.FirstOrDefault()?.Key}"))
+            : new("OneVersion", CheckStatus.Failed, string.Join(
+                "; ", versions.Select(v => string.Create(CultureInfo.InvariantCulture, $"{string.Join(", ", v)}: PostgreSQL {v.Key}"))),
                 "install one major version everywhere, or name its programs in postgres.bin_directory");
     }
 
@@ -70,9 +90,15 @@ internal static class NewClusterChecks
     {
         yield return first switch
         {
-            null => new("FirstServer", CheckStatus.Failed, "no node may lead: all have no_failover", "let one of them lead", Reason.NoEligibleCandidate),
-            { NoFailover: true } => new("FirstServer", CheckStatus.Failed, $"{first.Name} must never lead (no_failover)", "name another node", Reason.TargetNotEligible),
-            _ => new("FirstServer", CheckStatus.Passed, $"{first.Name} gets the first server{(config.Nodes.Count > 1 ? ", the others copy it" : "")}"),
+            null => new(
+                "FirstServer", CheckStatus.Failed, "no node may lead: all have no_failover", "let one of them lead",
+                Reason.NoEligibleCandidate),
+            { NoFailover: true } => new(
+                "FirstServer", CheckStatus.Failed, $"{first.Name} must never lead (no_failover)", "name another node",
+                Reason.TargetNotEligible),
+            _ => new(
+                "FirstServer", CheckStatus.Passed,
+                $"{first.Name} gets the first server{(config.Nodes.Count > 1 ? ", the others copy it" : "")}"),
         };
     }
 
@@ -84,9 +110,13 @@ internal static class NewClusterChecks
         }
 
         yield return !facts.Config.Rejoin.BaseBackup
-            ? new("CopiesAllowed", CheckStatus.Failed, "rejoin.base_backup is off: the other nodes would make no copies", "set it to true; it can be turned off again afterwards")
+            ? new(
+                "CopiesAllowed", CheckStatus.Failed, "rejoin.base_backup is off: the other nodes would make no copies",
+                "set it to true; it can be turned off again afterwards")
             : facts.Suspended
-                ? new("CopiesAllowed", CheckStatus.Failed, "automatic failover is suspended: the agents of the other nodes make no copies meanwhile", "Resume-PgCluster first")
+                ? new(
+                    "CopiesAllowed", CheckStatus.Failed,
+                    "automatic failover is suspended: the agents of the other nodes make no copies meanwhile", "Resume-PgCluster first")
                 : new("CopiesAllowed", CheckStatus.Passed, "the other nodes may make copies");
     }
 
@@ -94,10 +124,18 @@ internal static class NewClusterChecks
     {
         var remote = config.Nodes.Where(n => !HostPort.IsLoopback(n.Host)).Select(n => n.Name).ToArray();
         yield return NewServerAccess.HasPasswords(config)
-            ? new("Passwords", CheckStatus.Passed, $"{config.Postgres.User} and {config.Postgres.ReplicationUser} get the passwords of {config.Postgres.PasswordFile} on the node; SCRAM over the network")
+            ? new(
+                "Passwords", CheckStatus.Passed,
+                $"{config.Postgres.User} and {config.Postgres.ReplicationUser} get the passwords of {config.Postgres.PasswordFile} on the "
+                    + $"node; SCRAM over the network")
             : remote.Length > 0
-                ? new("Passwords", CheckStatus.Failed, $"postgres.password_file is empty, and {string.Join(", ", remote)} would let everybody in without a password",
-                    $"name a password file (host:port:database:user:password, mode 0600, on every node) with a line for {config.Postgres.User} and one for {config.Postgres.ReplicationUser}", Reason.AccessDenied)
-                : new("Passwords", CheckStatus.Warning, "postgres.password_file is empty: whoever is on this machine gets in as anybody", "for anything but a try, name a password file");
+                ? new("Passwords", CheckStatus.Failed,
+                    $"postgres.password_file is empty, and {string.Join(", ", remote)} would let everybody in without a password",
+                    $"name a password file (host:port:database:user:password, mode 0600, on every node) with a line for "
+                        + $"{config.Postgres.User} and one for {config.Postgres.ReplicationUser}",
+                    Reason.AccessDenied)
+                : new(
+                    "Passwords", CheckStatus.Warning, "postgres.password_file is empty: whoever is on this machine gets in as anybody",
+                    "for anything but a try, name a password file");
     }
 }

@@ -11,10 +11,15 @@ internal static class NodeSettings
     public static IReadOnlyList<string> Differences(NodeConfig from, NodeConfig to) =>
         [.. new[] { Domain(from, to), Weight(from, to), NoFailover(from, to) }.OfType<string>()];
 
-    /// <summary>Where the cluster's word on a node is another than its configuration file's, as <see cref="Differences"/>; none for a node that the file does not have.</summary>
+    /// <summary>
+    /// Where the cluster's word on a node is another than its configuration file's, as <see cref="Differences"/>; none for a node that the
+    /// file does not have.
+    /// </summary>
     /// <param name="now">The configuration in effect.</param>
     public static IReadOnlyList<string> Overrides(ClusterConfig file, ClusterConfig now, string name) =>
-        file.Nodes.FirstOrDefault(n => n.Name == name) is { } written && now.Nodes.FirstOrDefault(n => n.Name == name) is { } inEffect ? Differences(written, inEffect) : [];
+        file.Nodes.FirstOrDefault(n => n.Name == name) is { } written && now.Nodes.FirstOrDefault(n => n.Name == name) is { } inEffect
+            ? Differences(written, inEffect)
+            : [];
 
     /// <summary>A record with the settings of another where that has some; the rest as it is.</summary>
     internal static MemberRecord Change(MemberRecord record, MemberRecord change) => record with
@@ -31,7 +36,8 @@ internal static class NodeSettings
     private static string? Weight(NodeConfig from, NodeConfig to) =>
         from.Weight == to.Weight ? null : string.Create(CultureInfo.InvariantCulture, $"weight: {from.Weight} -> {to.Weight}");
 
-    private static string? NoFailover(NodeConfig from, NodeConfig to) => from.NoFailover == to.NoFailover ? null : $"no_failover: {Flag(from)} -> {Flag(to)}";
+    private static string? NoFailover(NodeConfig from, NodeConfig to) =>
+        from.NoFailover == to.NoFailover ? null : $"no_failover: {Flag(from)} -> {Flag(to)}";
 
     private static string OrNone(string domain) => domain.Length == 0 ? "none" : domain;
 

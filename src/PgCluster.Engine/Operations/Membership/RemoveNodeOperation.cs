@@ -16,7 +16,9 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
                 LeavePolicyAsync, undo: ("let commits wait for it again", TakeBackAsync));
         }
 
-        Step("remove", $"say that {request.Name} is no member any more", [request.Name], Config.Etcd.Timeout, LeaveAsync, pointOfNoReturn: true);
+        Step(
+            "remove", $"say that {request.Name} is no member any more", [request.Name], Config.Etcd.Timeout, LeaveAsync,
+            pointOfNoReturn: true);
         AgentsStep("wait until every agent works without it", facts.Config.Nodes.Where(n => n.Name != request.Name));
         if (request.StopServer)
         {
@@ -35,18 +37,21 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
     {
         if ((await Store.GetLeaderAsync(cancellationToken))?.Node == request.Name)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{request.Name} has taken the lead meanwhile") { Target = request.Name, IsUndoSafe = true };
+            throw new PgClusterException(
+                Reason.PlanStale, $"{request.Name} has taken the lead meanwhile") { Target = request.Name, IsUndoSafe = true };
         }
 
         return await WriteAsync(
-            "no member", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor }, cancellationToken);
+            "no member", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor },
+            cancellationToken);
     }
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)
     {
         await UntilAsync(
             Options.FollowTimeout,
-            reports => reports.FirstOrDefault(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary }) is not { } primary ? "no primary reports"
+            reports => reports.FirstOrDefault(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary }) is not { } primary
+                ? "no primary reports"
                 : primary.Postgres.Standbys.Any(s => s.Name == request.Name) ? $"{request.Name} streams still"
                 : null,
             cancellationToken);

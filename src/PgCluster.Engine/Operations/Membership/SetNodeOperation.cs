@@ -14,7 +14,8 @@ internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file,
         if (NodeSettings.Differences(node, changed) is { Count: > 0 } differences)
         {
             Step("set", string.Join(", ", differences), [node.Name], Options.LockTimeout,
-                WriteLocked("so", now => NodeSettings.Change(now, MembershipChecks.RecordOf(request))), undo: ("take that back", TakeBackAsync));
+                WriteLocked("so", now => NodeSettings.Change(now, MembershipChecks.RecordOf(request))),
+                undo: ("take that back", TakeBackAsync));
             AgentsStep("wait until every agent works with it", facts.Config.Nodes);
         }
 

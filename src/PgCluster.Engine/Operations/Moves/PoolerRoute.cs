@@ -8,9 +8,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// The clients' way through the poolers of a cluster, led to another database or, on the way back, to the cluster's primary again. For one caller
-/// at a time. Disposing resumes the poolers and gives the lock back; what was announced and not switched it leaves to the primary's agent, which
-/// looks whether the pointer was flipped: a caller that goes down may not know.
+/// The clients' way through the poolers of a cluster, led to another database or, on the way back, to the cluster's primary again. For one
+/// caller at a time. Disposing resumes the poolers and gives the lock back; what was announced and not switched it leaves to the primary's
+/// agent, which looks whether the pointer was flipped: a caller that goes down may not know.
 /// </summary>
 internal sealed class PoolerRoute : IClientRoute
 {
@@ -43,12 +43,14 @@ internal sealed class PoolerRoute : IClientRoute
     /// <param name="holder">user@host of who asks.</param>
     /// <param name="back">True for the way back to the cluster's primary.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: no pooler could lead there.</exception>
-    public PoolerRoute(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, Redirect redirect, string holder, bool back)
+    public PoolerRoute(
+        IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, Redirect redirect, string holder, bool back)
     {
         if (!redirect.IsUsable)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, "a route for clients needs a host name or address, a port from 1 to 65535, and the names of both databases");
+                Reason.InvalidArgument,
+                "a route for clients needs a host name or address, a port from 1 to 65535, and the names of both databases");
         }
 
         _store = store;
@@ -71,14 +73,15 @@ internal sealed class PoolerRoute : IClientRoute
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("prepare comes first");
 
     /// <summary>
-    /// Takes the cluster's lock, so that no failover happens meanwhile, looks at every pooler, announces the redirect, and waits until every proxy has
-    /// tried it on paper.
+    /// Takes the cluster's lock, so that no failover happens meanwhile, looks at every pooler, announces the redirect, and waits until
+    /// every proxy has tried it on paper.
     /// </summary>
     public async Task<string> PrepareAsync(CancellationToken cancellationToken)
     {
         _lock ??= await _store.AcquireLockAsync(
             _keys.Lock,
-            new LockHolder(_holder, _back ? $"switchover back from {_redirect}" : $"switchover of {_redirect.SourceDatabase} to {_redirect}"),
+            new LockHolder(
+                _holder, _back ? $"switchover back from {_redirect}" : $"switchover of {_redirect.SourceDatabase} to {_redirect}"),
             _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken);
         var current = MemberOverlay.Apply(_config, await Members.ReadAsync(_store, cancellationToken));
         _poolers = await PoolerGroup.FindAsync(_store, _peers, current, cancellationToken);
@@ -95,7 +98,8 @@ internal sealed class PoolerRoute : IClientRoute
             if (_standing is not ({ State: RedirectState.Active } or { LeadsAway: true })
                 || (_standing.Target != _redirect.Target && (_standing.RunId, _standing.Database) != (_redirect.RunId, _redirect.Database)))
             {
-                throw new PgClusterException(Reason.PreflightFailed, $"the clients of {_config.Name} are not led to {_redirect} but to {Now(entry)}");
+                throw new PgClusterException(
+                    Reason.PreflightFailed, $"the clients of {_config.Name} are not led to {_redirect} but to {Now(entry)}");
             }
         }
         else
@@ -103,7 +107,8 @@ internal sealed class PoolerRoute : IClientRoute
             var before = _standing?.RunId == _redirect.RunId ? _standing.Before : _standing?.InForce;
             if ((entry is not null && _standing is null) || (before is not null && !IsSource(before)))
             {
-                throw new PgClusterException(Reason.PreflightFailed, $"the clients of {_config.Name} have left it already: they are led to {Now(entry)}");
+                throw new PgClusterException(
+                    Reason.PreflightFailed, $"the clients of {_config.Name} have left it already: they are led to {Now(entry)}");
             }
 
             var identity = await _store.GetAsync(StoreKeys.Cluster, cancellationToken);
@@ -125,7 +130,8 @@ internal sealed class PoolerRoute : IClientRoute
 
             if (pooler.IsPgcm)
             {
-                throw new PgClusterException(Reason.ForeignAgent, "pgsql-cluster-manager's agent keeps it, and its proxy tracks the primary only") { Target = name };
+                throw new PgClusterException(
+                    Reason.ForeignAgent, "pgsql-cluster-manager's agent keeps it, and its proxy tracks the primary only") { Target = name };
             }
         });
         if (_back || (_standing is { State: RedirectState.Active } && _standing.RunId == _redirect.RunId))
@@ -148,7 +154,8 @@ internal sealed class PoolerRoute : IClientRoute
     }
 
     /// <summary>
-    /// Pauses every pooler at once under leases. From here <c>failover.pause_timeout + failover.migrate_timeout</c> bounds everything up to the flip.
+    /// Pauses every pooler at once under leases. From here <c>failover.pause_timeout + failover.migrate_timeout</c> bounds everything up to
+    /// the flip.
     /// </summary>
     public async Task<string> StopAsync(CancellationToken cancellationToken)
     {
@@ -176,10 +183,13 @@ internal sealed class PoolerRoute : IClientRoute
         }
 
         return string.Create(
-            CultureInfo.InvariantCulture, $"{Poolers.Names.Count} poolers paused, each for {options.PauseExpiry.TotalSeconds:0.###} s at most");
+            CultureInfo.InvariantCulture,
+            $"{Poolers.Names.Count} poolers paused, each for {options.PauseExpiry.TotalSeconds:0.###} s at most");
     }
 
-    /// <summary>Puts the redirect into force, or takes it away on the way back, and returns when every pooler itself says that it leads there.</summary>
+    /// <summary>
+    /// Puts the redirect into force, or takes it away on the way back, and returns when every pooler itself says that it leads there.
+    /// </summary>
     public async Task<string> SwitchAsync(CancellationToken cancellationToken)
     {
         // Before anything can fail: the pointer is flipped, so from here on the announcement must not be taken back.
@@ -194,11 +204,14 @@ internal sealed class PoolerRoute : IClientRoute
 
         await RedirectRecord.RemoveAsync(_store, _standing!.RunId, _standing.State, cancellationToken);
         var server = await ServerOfAsync(_standing.Before, cancellationToken);
-        var target = new PoolerTarget(server, _standing.Before?.Database, _redirect.Database == _redirect.SourceDatabase ? null : _redirect.Database);
+        var target = new PoolerTarget(
+            server, _standing.Before?.Database, _redirect.Database == _redirect.SourceDatabase ? null : _redirect.Database);
         return await ConfirmAsync(target, _standing.Before is not { InCluster: false }, cancellationToken);
     }
 
-    /// <summary>Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.</summary>
+    /// <summary>
+    /// Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.
+    /// </summary>
     public async Task<string> ReleaseAsync(CancellationToken cancellationToken)
     {
         var done = new List<string>();
@@ -238,7 +251,8 @@ internal sealed class PoolerRoute : IClientRoute
     private static string Now(StoreEntry? entry) => entry is null ? "the primary" : Redirect.FromJson(entry.Value) switch
     {
         null => "a place that this version cannot read",
-        { State: RedirectState.Pending } pending => $"{pending.Before?.ToString() ?? "the primary"}, with {pending} announced by run {pending.RunId}",
+        { State: RedirectState.Pending } pending =>
+            $"{pending.Before?.ToString() ?? "the primary"}, with {pending} announced by run {pending.RunId}",
         var active => $"{active} by run {active.RunId}",
     };
 
@@ -278,7 +292,8 @@ internal sealed class PoolerRoute : IClientRoute
             if (rehearsed.FirstOrDefault(r => r.Objection is not null) is { } objector)
             {
                 throw new PgClusterException(
-                    Reason.PreflightFailed, $"pooler {objector.Pooler} could not be led to {_redirect}: {objector.Objection}") { Target = objector.Pooler };
+                    Reason.PreflightFailed,
+                    $"pooler {objector.Pooler} could not be led to {_redirect}: {objector.Objection}") { Target = objector.Pooler };
             }
 
             var silent = Poolers.Names.Except(rehearsed.Select(r => r.Pooler), StringComparer.Ordinal).ToArray();
@@ -292,7 +307,8 @@ internal sealed class PoolerRoute : IClientRoute
                 var why = string.Join("; ", silent.Select(name => $"{name}: {(reports.TryGetValue(name, out var report)
                     ? report.Error ?? $"its proxy, version {report.Version}, does not try"
                     : "no proxy is alive")}"));
-                throw new PgClusterException(Reason.PoolerUnreachable, $"not every pooler could be led to {_redirect}: {why}") { Target = silent[0] };
+                throw new PgClusterException(
+                    Reason.PoolerUnreachable, $"not every pooler could be led to {_redirect}: {why}") { Target = silent[0] };
             }
 
             await Task.Delay(LookInterval, _time, cancellationToken);

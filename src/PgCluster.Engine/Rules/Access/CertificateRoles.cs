@@ -17,7 +17,9 @@ internal enum CallerRole
     Member,
 }
 
-/// <summary>Decides by the names in a certificate. Nothing else tells callers apart: not where they call from, and not what they say of themselves.</summary>
+/// <summary>
+/// Decides by the names in a certificate. Nothing else tells callers apart: not where they call from, and not what they say of themselves.
+/// </summary>
 internal static class CertificateRoles
 {
     private const string NodeAgent = "pgcluster.v1.NodeAgent/";
@@ -25,15 +27,19 @@ internal static class CertificateRoles
     private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
 
     private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
-        StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons", "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
+        StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons",
+        "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
         "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer");
 
-    private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch");
+    private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
+        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch");
 
     // They look at what readers may not see, and leave all as it is.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
-        StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions", NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
-        PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove", "pgcluster.v1.Diagnostics/GetLog");
+        StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions",
+        NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
+        PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
+        "pgcluster.v1.Diagnostics/GetLog");
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;
@@ -47,7 +53,8 @@ internal static class CertificateRoles
             return CallerRole.Member;
         }
 
-        var members = config.Nodes.SelectMany(n => new[] { n.Name, n.Host, n.Agent.Host }).Concat(config.Poolers.SelectMany(p => new[] { p.Name, p.Keeper.Host }));
+        var members = config.Nodes.SelectMany(n => new[] { n.Name, n.Host, n.Agent.Host })
+            .Concat(config.Poolers.SelectMany(p => new[] { p.Name, p.Keeper.Host }));
 
         // Every certificate may be good for the machine it is on: that says of nobody who he is.
         return names.Where(n => !IsLoopback(n)).Intersect(members, StringComparer.OrdinalIgnoreCase).Any() ? CallerRole.Member
@@ -67,5 +74,7 @@ internal static class CertificateRoles
     /// <summary>Whether a call may change something, so that it is worth a line in the log.</summary>
     public static bool Changes(string method) => !_forReaders.Contains(method) && !_looks.Contains(method);
 
-    private static bool IsLoopback(string name) => name.Equals("localhost", StringComparison.OrdinalIgnoreCase) || (IPAddress.TryParse(name, out var address) && IPAddress.IsLoopback(address));
+    private static bool IsLoopback(string name) =>
+        name.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+        || (IPAddress.TryParse(name, out var address) && IPAddress.IsLoopback(address));
 }

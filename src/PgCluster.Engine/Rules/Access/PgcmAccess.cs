@@ -9,7 +9,8 @@ internal static class PgcmAccess
 {
     /// <summary>Whether it may call from there.</summary>
     public static bool Admits(AgentConfig config, IPAddress? address) =>
-        config.PgcmClients.Count == 0 || (address is not null && config.PgcmClients.Any(client => HostPort.NetworkOf(client)?.Contains(address) == true));
+        config.PgcmClients.Count == 0
+        || (address is not null && config.PgcmClients.Any(client => HostPort.NetworkOf(client)?.Contains(address) == true));
 
     /// <summary>The cluster's lock, if it can be that client's: it writes no purpose into it, and we always do.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>, <see cref="Reason.LockHeld"/>.</exception>
@@ -17,6 +18,8 @@ internal static class PgcmAccess
     {
         null => throw new PgClusterException(Reason.LockLost, "nobody holds the cluster's lock: take it first"),
         { Holder.Purpose: "" } => held,
-        _ => throw new PgClusterException(Reason.LockHeld, $"the cluster's lock is held for another operation ({held.Holder.Purpose}): wait for its end, and take the lock first"),
+        _ => throw new PgClusterException(
+            Reason.LockHeld,
+            $"the cluster's lock is held for another operation ({held.Holder.Purpose}): wait for its end, and take the lock first"),
     };
 }

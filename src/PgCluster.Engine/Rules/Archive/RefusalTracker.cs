@@ -1,9 +1,9 @@
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Tells an archive_command that refuses a file because the archive has it (<c>test ! -f</c>) from one that fails for every file. The archiver
-/// never passes a file that fails, so such a file is set aside. It counts as archived when it has failed again after another file succeeded,
-/// and a further file succeeds after that.
+/// Tells an archive_command that refuses a file because the archive has it (<c>test ! -f</c>) from one that fails for every file. The
+/// archiver never passes a file that fails, so such a file is set aside. It counts as archived when it has failed again after another file
+/// succeeded, and a further file succeeds after that.
 /// </summary>
 internal sealed class RefusalTracker
 {

@@ -6,7 +6,9 @@ namespace PgCluster.Engine.Rules;
 /// <summary>What a host must offer, and what must not be in use on it.</summary>
 /// <param name="PostgresVersion">The major version to install; null when none could be chosen.</param>
 /// <param name="PackageArchitectures">The architectures for which the workstation has the package pgcluster.</param>
-/// <param name="Authority">The SHA-256 of this cluster's CA, by which a host of an earlier run is recognized; null before it exists.</param>
+/// <param name="Authority">
+/// The SHA-256 of this cluster's CA, by which a host of an earlier run is recognized; null before it exists.
+/// </param>
 internal sealed record HostNeeds(int? PostgresVersion, IReadOnlyCollection<string> PackageArchitectures, string? Authority)
 {
     public bool Pooler { get; init; }
@@ -37,8 +39,9 @@ internal static class HostChecks
     /// <summary>Whether the host could be surveyed at all. The other checks need that.</summary>
     public static PreflightCheck Access(HostSurvey host) => host switch
     {
-        { Unreachable: { } error } => new("HostReachable", CheckStatus.Failed, $"{host.Target.Destination} cannot be reached by ssh: {error}",
-            $"make 'ssh {host.Target.Destination}' work without a prompt", Reason.HostUnreachable),
+        { Unreachable: { } error } =>
+            new("HostReachable", CheckStatus.Failed, $"{host.Target.Destination} cannot be reached by ssh: {error}",
+                $"make 'ssh {host.Target.Destination}' work without a prompt", Reason.HostUnreachable),
         { Unprivileged: { } error } => new("HostRoot", CheckStatus.Failed, $"the login on {host.Name} cannot become root: {error}",
             "log in as root, or as a user whose sudo asks for no password (user@host)", Reason.AccessDenied),
         { IsDebian: false } or { HasSystemd: false } => new("HostSystem", CheckStatus.Failed,
@@ -58,7 +61,9 @@ internal static class HostChecks
         if (host.ClockOffset?.Duration() is not { } offset || offset > LargestClockOffset)
         {
             yield return new("HostClock", CheckStatus.Failed,
-                string.Create(CultureInfo.InvariantCulture, $"the clock of {host.Name} differs from this machine's by {host.ClockOffset?.TotalSeconds:0} s"),
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"the clock of {host.Name} differs from this machine's by {host.ClockOffset?.TotalSeconds:0} s"),
                 "synchronize both clocks: certificates and suspensions depend on them");
         }
 
@@ -78,13 +83,18 @@ internal static class HostChecks
         {
             var offered = host.PostgresVersions.Any() ? $"PostgreSQL {string.Join(", ", host.PostgresVersions)}" : "no PostgreSQL";
             return new("HostPackages", CheckStatus.Failed,
-                $"the repositories of {host.Name} offer {offered}{(needs.PostgresVersion is { } wanted ? $", and the cluster needs {wanted}" : "")}",
-                $"choose an offered version from {OldestPostgres} on with -PostgresVersion, or add a repository that has yours", Reason.MissingProgram);
+                $"the repositories of {host.Name} offer "
+                    + $"{offered}{(needs.PostgresVersion is { } wanted ? $", and the cluster needs {wanted}" : "")}",
+                $"choose an offered version from {OldestPostgres} on with -PostgresVersion, or add a repository that has yours",
+                Reason.MissingProgram);
         }
 
-        (string Package, Version Oldest, bool IsNeeded)[] others = [("pgbouncer", new(1, 18), needs.Pooler), ("etcd-server", new(3, 4), needs.Etcd)];
-        return Array.Find(others, other => other.IsNeeded && !(host.Offered(other.Package) >= other.Oldest)) is { Package: not null } lacking
-            ? new("HostPackages", CheckStatus.Failed, $"the repositories of {host.Name} offer no {lacking.Package} {lacking.Oldest} or later",
+        (string Package, Version Oldest, bool IsNeeded)[] others =
+            [("pgbouncer", new(1, 18), needs.Pooler), ("etcd-server", new(3, 4), needs.Etcd)];
+        return Array.Find(others, other => other.IsNeeded && !(host.Offered(other.Package) >= other.Oldest))
+            is { Package: not null } lacking
+            ? new(
+                "HostPackages", CheckStatus.Failed, $"the repositories of {host.Name} offer no {lacking.Package} {lacking.Oldest} or later",
                 "use a newer release of the operating system, or add a repository", Reason.MissingProgram)
             : new("HostPackages", CheckStatus.Passed, $"the repositories of {host.Name} offer PostgreSQL {version} and the other packages");
     }

@@ -3,7 +3,9 @@ using System.Net;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>What a host has reported about itself, as lines of <c>key=value</c>. Other lines, such as a login banner, are ignored.</summary>
+/// <summary>
+/// What a host has reported about itself, as lines of <c>key=value</c>. Other lines, such as a login banner, are ignored.
+/// </summary>
 /// <param name="askedAt">The workstation's time when the survey began.</param>
 internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset askedAt)
 {
@@ -34,7 +36,8 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     /// <summary>How far the host's clock is ahead of the workstation's, including the time of the login.</summary>
     public TimeSpan? ClockOffset => Number(Value("time")) is { } seconds ? DateTimeOffset.FromUnixTimeSeconds(seconds) - askedAt : null;
 
-    public IEnumerable<int> PostgresVersions => _values["offer"].Select(offer => MajorOf(offer.Split(' ')[0])).OfType<int>().Distinct().Order();
+    public IEnumerable<int> PostgresVersions =>
+        _values["offer"].Select(offer => MajorOf(offer.Split(' ')[0])).OfType<int>().Distinct().Order();
 
     /// <summary>The version that the package <c>postgresql</c> would install.</summary>
     public int? DefaultPostgresVersion => MajorOf(Value("default"));
@@ -46,7 +49,8 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     /// <summary>Debian's instances of PostgreSQL, running or not, with their ports.</summary>
     public IEnumerable<(string Name, int Port)> Instances =>
-        _values["instance"].Select(line => line.Split(' ')).Where(words => words.Length == 2).Select(words => (words[0], (int)(Number(words[1]) ?? 0)));
+        _values["instance"].Select(line => line.Split(' ')).Where(words => words.Length == 2)
+            .Select(words => (words[0], (int)(Number(words[1]) ?? 0)));
 
     /// <summary>The SHA-256 of the cluster CA that the host has; null when it has none.</summary>
     public string? Authority => Value("authority");
@@ -66,20 +70,23 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     private string? Value(string key) => _values[key].FirstOrDefault();
 
-    private static long? Number(string? text) => long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
+    private static long? Number(string? text) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
 
     private static int? MajorOf(string? package) => package?.Split('-') is ["postgresql", var major] ? (int?)Number(major) : null;
 }
 
 /// <summary>A PostgreSQL server, in its own words.</summary>
-internal sealed record RunningServer(int Port, int Version, bool IsPrimary, string SystemIdentifier, string DataDirectory, string ConfigFile)
+internal sealed record RunningServer(
+    int Port, int Version, bool IsPrimary, string SystemIdentifier, string DataDirectory, string ConfigFile)
 {
     /// <summary>The configuration file where it is outside the data directory, so that a base backup lacks it; otherwise null.</summary>
     public string? SeparateConfigFile => ConfigFile.StartsWith(DataDirectory + "/", StringComparison.Ordinal) ? null : ConfigFile;
 
     public static RunningServer? Parse(string line) =>
         line.Split('|') is [var port, var version, var recovery, var system, var data, var config]
-        && int.TryParse(port, CultureInfo.InvariantCulture, out var portNumber) && int.TryParse(version, CultureInfo.InvariantCulture, out var number)
+        && int.TryParse(port, CultureInfo.InvariantCulture, out var portNumber)
+        && int.TryParse(version, CultureInfo.InvariantCulture, out var number)
             ? new(portNumber, number / 10000, recovery == "f", system, data, config)
             : null;
 }

@@ -26,7 +26,11 @@ internal static class HostTexts
     public static string EtcdSettings(HostRoles host)
     {
         var client = host.EtcdMembers[host.Node.Name];
-        string[] tls = ["CLIENT_CERT_AUTH=true", $"TRUSTED_CA_FILE={EtcdFolder}/ca.pem", $"CERT_FILE={EtcdFolder}/host.pem", $"KEY_FILE={EtcdFolder}/host.key"];
+        string[] tls =
+        [
+            "CLIENT_CERT_AUTH=true", $"TRUSTED_CA_FILE={EtcdFolder}/ca.pem", $"CERT_FILE={EtcdFolder}/host.pem",
+            $"KEY_FILE={EtcdFolder}/host.key"
+        ];
         return Lines(
         [
             "# Created by pgcluster host setup, which does not change this file again.",
@@ -50,7 +54,11 @@ internal static class HostTexts
     public static string EtcdDataDirectory(string cluster) => "/var/lib/etcd/" + cluster;
 
     public static string PoolerAccess(ClusterConfig config) =>
-        Lines(["# The clients that PgBouncer admits. Reload PgBouncer after a change.", .. NewServerAccess.OfApplications(config, config.Tls.Enabled)]);
+        Lines(
+            [
+                "# The clients that PgBouncer admits. Reload PgBouncer after a change.",
+                .. NewServerAccess.OfApplications(config, config.Tls.Enabled)
+            ]);
 
     /// <summary>A line of PgBouncer's auth_file.</summary>
     public static string PoolerUser(string role, string password) => $"{Quoted(role)} {Quoted(password)}\n";

@@ -15,7 +15,8 @@ internal static class RunningServerChecks
 
         if (hosts.ToLookup(host => host.Servers[0].SystemIdentifier, host => host.Name) is { Count: > 1 } systems)
         {
-            yield return new("OneSystem", CheckStatus.Failed, string.Join("; ", systems.Select(s => $"{string.Join(", ", s)}: database system {s.Key}")),
+            yield return new(
+                "OneSystem", CheckStatus.Failed, string.Join("; ", systems.Select(s => $"{string.Join(", ", s)}: database system {s.Key}")),
                 "name only the hosts of one primary and its standbys", Reason.ForeignServer);
             yield break;
         }
@@ -38,13 +39,15 @@ internal static class RunningServerChecks
     {
         if (!primary.Databases.Contains(database))
         {
-            yield return new("Database", CheckStatus.Failed, $"{primary.Name} has no database {database}, but {string.Join(", ", primary.Databases)}",
+            yield return new(
+                "Database", CheckStatus.Failed, $"{primary.Name} has no database {database}, but {string.Join(", ", primary.Databases)}",
                 "name the application's database with -Database", Reason.InvalidArgument);
         }
 
         if (!isContinued && primary.Roles.Contains(ClusterBlueprint.AgentRole))
         {
-            yield return new("AgentRole", CheckStatus.Failed, $"the role {ClusterBlueprint.AgentRole} exists already, and the adoption would change it",
+            yield return new(
+                "AgentRole", CheckStatus.Failed, $"the role {ClusterBlueprint.AgentRole} exists already, and the adoption would change it",
                 "rename or drop that role");
         }
 

@@ -15,12 +15,15 @@ internal sealed record SshTarget(string? Name, string? User, string Host)
     public static SshTarget Parse(string text)
     {
         var (name, destination) = text.Trim().Split('=', 2) is [var left, var right] ? (left, right) : (null, text.Trim());
-        var (user, host) = destination.LastIndexOf('@') is >= 0 and var at ? (destination[..at], destination[(at + 1)..]) : (null, destination);
+        var (user, host) = destination.LastIndexOf('@') is >= 0 and var at
+            ? (destination[..at], destination[(at + 1)..])
+            : (null, destination);
         name ??= IPAddress.TryParse(host, out _) ? null : host.Split('.')[0];
         return HostPort.IsHost(host) && host[0] != '-' && (name is null || IsName(name)) && (user is null || IsName(user.Replace('@', '_')))
             ? new(name, user, host)
             : throw new PgClusterException(
-                Reason.InvalidArgument, $"'{text}' does not name a host; expected host, user@host or name=user@host, for example pg01=admin@10.0.0.11")
+                Reason.InvalidArgument,
+                $"'{text}' does not name a host; expected host, user@host or name=user@host, for example pg01=admin@10.0.0.11")
             {
                 Target = text,
             };

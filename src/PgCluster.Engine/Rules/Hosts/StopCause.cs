@@ -25,6 +25,7 @@ internal static class StopCauses
             : Has("shutdown.target", "start") ? StopCause.HostShutdown
             : StopCause.UnitStop;
 
-        bool Has(string name, string type) => queue.Exists(job => job is [_, var itsUnit, var itsType, ..] && itsUnit == name && itsType == type);
+        bool Has(string name, string type) =>
+            queue.Exists(job => job is [_, var itsUnit, var itsType, ..] && itsUnit == name && itsType == type);
     }
 }

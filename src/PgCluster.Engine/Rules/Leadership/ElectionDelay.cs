@@ -3,8 +3,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Who holds the first election after a leader: a standby that commits waited for by name wins it as a rule, and another one's election at the same moment would ask every
-/// node for a second vote while clients wait for the first. The others hold theirs a moment later, when nobody leads still.
+/// Who holds the first election after a leader: a standby that commits waited for by name wins it as a rule, and another one's election at
+/// the same moment would ask every node for a second vote while clients wait for the first. The others hold theirs a moment later, when
+/// nobody leads still.
 /// </summary>
 internal static class ElectionDelay
 {

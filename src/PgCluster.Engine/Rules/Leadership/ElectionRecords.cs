@@ -16,7 +16,9 @@ internal sealed record ElectionNode(
 /// <param name="Nodes">Every node of the configuration.</param>
 /// <param name="LastLeader">Who led last; null when nobody ever did.</param>
 /// <param name="Synchronous">The synchronous policy the last leader ran under; null when none is recorded.</param>
-/// <param name="MaxDataLoss">Most bytes of WAL that the winner may lack where the configuration lets commits return without a standby.</param>
+/// <param name="MaxDataLoss">
+/// Most bytes of WAL that the winner may lack where the configuration lets commits return without a standby.
+/// </param>
 internal sealed record ElectionSituation(
     IReadOnlyList<ElectionNode> Nodes, LastLeader? LastLeader, SynchronousPolicyRecord? Synchronous, long MaxDataLoss)
 {

@@ -51,7 +51,8 @@ internal static class ElectionRule
         };
         var judged = situation.Nodes.Select(n => (Node: n, Against: Against(n, situation, quorum).ToArray())).ToArray();
         var ranked = judged.Where(j => j.Against.Length == 0).Select(j => j.Node)
-            .OrderBy(Merits, NodePreference.InPlaceOf(situation.Nodes.FirstOrDefault(n => n.Name == situation.LastLeader?.Node)?.FailureDomain))
+            .OrderBy(
+                Merits, NodePreference.InPlaceOf(situation.Nodes.FirstOrDefault(n => n.Name == situation.LastLeader?.Node)?.FailureDomain))
             .ToArray();
         CandidateVerdict[] candidates =
         [
@@ -67,7 +68,8 @@ internal static class ElectionRule
         if (ranked.FirstOrDefault(n => last.MayBeReplacedBy(n.Name)) is not { } winner)
         {
             return new(null, candidates, false, last.MayStillRun
-                ? $"{last.Node} led without a guard, because nobody was to take over: it may still run. Bring its agent back, or ask for a forced failover"
+                ? $"{last.Node} led without a guard, because nobody was to take over: it may still run. Bring its agent back, "
+                    + $"or ask for a forced failover"
                 : "no node may take over");
         }
 
@@ -116,7 +118,8 @@ internal static class ElectionRule
             yield return string.Create(CultureInfo.InvariantCulture, $"is on timeline {vote.Timeline}, another standby on {newest}");
         }
 
-        if (situation.LastLeader is not null && (NotSynchronous(node, situation) ?? Loss(node, situation, quorum.Judge(node.Name))) is { } why)
+        if (situation.LastLeader is not null
+            && (NotSynchronous(node, situation) ?? Loss(node, situation, quorum.Judge(node.Name))) is { } why)
         {
             yield return why;
         }
@@ -158,7 +161,8 @@ internal static class ElectionRule
         vote.SystemIdentifier is { } own && own != SystemOfMost(situation);
 
     private static string? SystemOfMost(ElectionSituation situation) =>
-        situation.Nodes.Select(n => n.Vote?.SystemIdentifier).OfType<string>().CountBy(s => s, StringComparer.Ordinal).MaxBy(g => g.Value).Key;
+        situation.Nodes.Select(n => n.Vote?.SystemIdentifier).OfType<string>().CountBy(s => s, StringComparer.Ordinal)
+            .MaxBy(g => g.Value).Key;
 
     private static RankingKey Merits(ElectionNode node) => new(node.Name, node.FailureDomain, node.Weight)
     {
@@ -168,5 +172,6 @@ internal static class ElectionRule
     };
 
     private static string Describe(ElectionNode node) => string.Create(
-        CultureInfo.InvariantCulture, $"timeline {node.Vote!.Timeline}, received {node.Vote.Lsn?.ToString() ?? "unknown"}, weight {node.Weight}");
+        CultureInfo.InvariantCulture,
+        $"timeline {node.Vote!.Timeline}, received {node.Vote.Lsn?.ToString() ?? "unknown"}, weight {node.Weight}");
 }

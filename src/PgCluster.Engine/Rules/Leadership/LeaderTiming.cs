@@ -1,8 +1,8 @@
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// When a leader whose lease is not renewed has to have stopped, counted from the moment its latest renewal was sent. The store counts from when that
-/// renewal arrived, so it cannot let anybody else in before <see cref="TimeToLive"/> is over:
+/// When a leader whose lease is not renewed has to have stopped, counted from the moment its latest renewal was sent. The store counts from
+/// when that renewal arrived, so it cannot let anybody else in before <see cref="TimeToLive"/> is over:
 /// <code>
 /// renewal sent                          StopAfter      KillAfter      TimeToLive
 ///     |------------ serves --------------->|-- stops ---->|-- margin ---->| others may be elected
@@ -14,7 +14,9 @@ internal sealed record LeaderTiming(TimeSpan TimeToLive)
 {
     private static readonly TimeSpan Least = TimeSpan.FromMilliseconds(300);
 
-    /// <summary>Time between the kill and the earliest moment at which somebody else may lead: a twentieth of the lease, at least 300 ms.</summary>
+    /// <summary>
+    /// Time between the kill and the earliest moment at which somebody else may lead: a twentieth of the lease, at least 300 ms.
+    /// </summary>
     public TimeSpan SafetyMargin => Longer(TimeToLive / 20, Least);
 
     /// <summary>What a polite stop is given before the server is killed: a tenth of the lease, at least 300 ms.</summary>

@@ -14,7 +14,8 @@ internal static class PrimaryStartRule
     /// <param name="last">The record of the last leader; null when there is none.</param>
     /// <param name="others">The reports of the other nodes, as far as there are any.</param>
     /// <param name="walReaches">Whether the server's WAL on disk reaches a position.</param>
-    public static string? Objection(string self, PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others, Func<Lsn, bool> walReaches)
+    public static string? Objection(
+        string self, PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others, Func<Lsn, bool> walReaches)
     {
         if (Recorded(self, last) is { } recorded && Lacks(recorded))
         {

@@ -9,7 +9,9 @@ namespace PgCluster.Engine.Rules;
 /// <param name="CaFile">Path of the CA's certificate on the client, to verify the poolers; null for the driver's default TLS mode.</param>
 internal sealed record ClientLogin(string Database, string? User, string? CaFile)
 {
-    /// <summary>True when every pooler keeps prepared statements. Otherwise the string turns them off, where the driver allows that.</summary>
+    /// <summary>
+    /// True when every pooler keeps prepared statements. Otherwise the string turns them off, where the driver allows that.
+    /// </summary>
     public bool PreparedStatements { get; init; }
 }
 

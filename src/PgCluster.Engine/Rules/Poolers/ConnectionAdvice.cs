@@ -5,7 +5,9 @@ namespace PgCluster.Engine.Rules;
 /// <summary>A connection string that suits the running poolers, and what the string itself cannot express.</summary>
 internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<string> Warnings)
 {
-    /// <summary>A pooler whose settings are unknown is assumed to require TLS, if the cluster uses it, and to lose prepared statements.</summary>
+    /// <summary>
+    /// A pooler whose settings are unknown is assumed to require TLS, if the cluster uses it, and to lose prepared statements.
+    /// </summary>
     /// <param name="observed">The poolers as their keepers report them.</param>
     /// <param name="login">What the caller asked for. Without a CA file, tls.ca_file is used where the poolers offer TLS.</param>
     public static ConnectionAdvice For(ClientDriver driver, ClusterConfig config, IReadOnlyList<PoolerInfo> observed, ClientLogin login)
@@ -50,5 +52,6 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
     }
 
     /// <summary>True when a statement that a client has prepared is still there in its next transaction.</summary>
-    public static bool KeepsPreparedStatements(PoolerInfo pooler) => pooler.PoolMode == "session" || pooler.Settings?.MaxPreparedStatements > 0;
+    public static bool KeepsPreparedStatements(PoolerInfo pooler) =>
+        pooler.PoolMode == "session" || pooler.Settings?.MaxPreparedStatements > 0;
 }

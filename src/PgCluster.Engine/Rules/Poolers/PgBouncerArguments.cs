@@ -1,6 +1,8 @@
 namespace PgCluster.Engine.Rules;
 
-/// <summary>The arguments of a PgBouncer, by the rules of getopt_long: short options in one word, long ones shortened, the value of -u.</summary>
+/// <summary>
+/// The arguments of a PgBouncer, by the rules of getopt_long: short options in one word, long ones shortened, the value of -u.
+/// </summary>
 internal static class PgBouncerArguments
 {
     private const string Reboot = "reboot";
@@ -9,7 +11,8 @@ internal static class PgBouncerArguments
 
     /// <summary>Whether they send it to the background.</summary>
     /// <param name="arguments">Without the program.</param>
-    public static bool AreOfDaemon(IReadOnlyList<string> arguments) => Read(arguments).Any(o => o.Flags.Contains('d', StringComparison.Ordinal));
+    public static bool AreOfDaemon(IReadOnlyList<string> arguments) =>
+        Read(arguments).Any(o => o.Flags.Contains('d', StringComparison.Ordinal));
 
     /// <summary>The same arguments for the process that takes over: whatever asks for a takeover is left out, -R comes first.</summary>
     /// <param name="arguments">Of the running process, without the program.</param>
@@ -17,7 +20,8 @@ internal static class PgBouncerArguments
 
     /// <summary>The same arguments for a process that starts by itself.</summary>
     /// <param name="arguments">Of the running process, without the program.</param>
-    public static IReadOnlyList<string> WithoutTakeover(IReadOnlyList<string> arguments) => [.. Read(arguments).SelectMany(o => o.WithoutReboot())];
+    public static IReadOnlyList<string> WithoutTakeover(IReadOnlyList<string> arguments) =>
+        [.. Read(arguments).SelectMany(o => o.WithoutReboot())];
 
     private static IEnumerable<Option> Read(IReadOnlyList<string> arguments)
     {
@@ -36,7 +40,8 @@ internal static class PgBouncerArguments
 
             if (word.StartsWith("--", StringComparison.Ordinal))
             {
-                // A shortened name will do where it is the only one: of this program's options one begins with r, one with u and one with d.
+                // A shortened name will do where it is the only one: of this program's options one begins with r, one with u and one with
+                // d.
                 var name = word[2..];
                 yield return Reboot.StartsWith(name, StringComparison.Ordinal) ? new Option("R", [])
                     : Daemon.StartsWith(name, StringComparison.Ordinal) ? new Option("d", [])

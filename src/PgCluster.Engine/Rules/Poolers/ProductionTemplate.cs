@@ -12,7 +12,8 @@ internal static class ProductionTemplate
     public const int MaxClients = 5000;
 
     /// <summary>The first line of the template, and so of every file that is generated from it.</summary>
-    public const string Heading = "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.";
+    public const string Heading =
+        "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.";
 
     private const int DefaultPoolSize = 20;
 
@@ -28,8 +29,12 @@ internal static class ProductionTemplate
     /// <summary>The template's text.</summary>
     /// <param name="config">The configuration as loaded on the pooler's host, so that its paths are absolute.</param>
     /// <param name="pooler">One of its poolers.</param>
-    /// <param name="version">The installed PgBouncer's version, for example 1.18.0. PgBouncer does not start with an unknown setting.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: PgBouncer cannot serve postgres.database.</exception>
+    /// <param name="version">
+    /// The installed PgBouncer's version, for example 1.18.0. PgBouncer does not start with an unknown setting.
+    /// </param>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidConfiguration"/>: PgBouncer cannot serve postgres.database.
+    /// </exception>
     public static string Text(ClusterConfig config, PoolerConfig pooler, string version) =>
         string.Join('\n', Lines(config, pooler, version)) + "\n";
 
@@ -45,7 +50,10 @@ internal static class ProductionTemplate
 
     /// <summary>The settings that close idle connections to a lost host before another node is promoted.</summary>
     public static string[] Keepalives(TimeSpan leaderTtl) =>
-        ["tcp_keepalive = 1", Setting("tcp_keepidle", Math.Max(1, (long)leaderTtl.TotalSeconds / 2)), "tcp_keepintvl = 1", "tcp_keepcnt = 3"];
+        [
+            "tcp_keepalive = 1", Setting("tcp_keepidle", Math.Max(1, (long)leaderTtl.TotalSeconds / 2)), "tcp_keepintvl = 1",
+            "tcp_keepcnt = 3"
+        ];
 
     /// <summary>The settings that keep clients' prepared statements; none for a PgBouncer that cannot.</summary>
     public static string[] PreparedStatements(string version) => KeepsPreparedStatements(version) ? ["max_prepared_statements = 200"] : [];
@@ -105,7 +113,8 @@ internal static class ProductionTemplate
                 $"PgBouncer cannot serve a database named {TomlText.Quote(name)}; "
                 + "set postgres.database to a name of letters, digits and _ . - other than pgbouncer") { Target = name };
 
-    private static string BesideConfig(PoolerConfig pooler, string name) => pooler.ConfigFile[..(pooler.ConfigFile.LastIndexOf('/') + 1)] + name;
+    private static string BesideConfig(PoolerConfig pooler, string name) =>
+        pooler.ConfigFile[..(pooler.ConfigFile.LastIndexOf('/') + 1)] + name;
 
     private static string[] If(bool condition, params string[] lines) => condition ? lines : [];
 

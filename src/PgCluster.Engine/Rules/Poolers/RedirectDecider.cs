@@ -3,8 +3,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The rule for a redirect that its client left behind. The pointer in the source database decides, because it flips in the same transaction as the last
-/// change that was brought over.
+/// The rule for a redirect that its client left behind. The pointer in the source database decides, because it flips in the same
+/// transaction as the last change that was brought over.
 /// </summary>
 internal static class RedirectDecider
 {

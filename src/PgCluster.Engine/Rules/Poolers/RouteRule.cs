@@ -17,7 +17,9 @@ internal static class RouteRule
     /// <param name="before">The redirect of an earlier move that is in force; null when the poolers point to the primary.</param>
     /// <param name="config">The cluster with its current members.</param>
     /// <param name="system">The cluster's system identifier; null when etcd has none, as under Pacemaker.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: the clients are not on the source, or would stay there.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PreflightFailed"/>: the clients are not on the source, or would stay there.
+    /// </exception>
     public static Redirect Decide(Redirect wanted, Redirect? before, MoveServers servers, ClusterConfig config, string? system)
     {
         var fromCluster = before is not { InCluster: false };

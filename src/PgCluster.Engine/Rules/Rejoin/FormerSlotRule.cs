@@ -14,7 +14,8 @@ internal static class FormerSlotRule
         cluster?.FormerSlots is { } slots && now - cluster.InitializedAt < RecordLifetime ? slots : [];
 
     /// <summary>True when the standby streams through a former slot and the leader has PgCluster's slot for it.</summary>
-    public static bool MustMove(IReadOnlyList<FormerSlot> former, string self, PostgresStatus standby, IReadOnlyList<ReplicationSlot> leaderSlots) =>
+    public static bool MustMove(
+        IReadOnlyList<FormerSlot> former, string self, PostgresStatus standby, IReadOnlyList<ReplicationSlot> leaderSlots) =>
         former.Any(s => s.Name == standby.UpstreamSlot) && SlotRule.HasSlotOf(self, leaderSlots);
 
     /// <summary>

@@ -5,7 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Which logical slots go along with the primary's role. From PostgreSQL 17 on a standby copies those that are marked, and the agents see to all that it needs for it; before, they are lost.
+/// Which logical slots go along with the primary's role. From PostgreSQL 17 on a standby copies those that are marked, and the agents see
+/// to all that it needs for it; before, they are lost.
 /// </summary>
 internal static partial class LogicalSlots
 {
@@ -15,12 +16,14 @@ internal static partial class LogicalSlots
     // From this version on, a logical slot enables logical decoding with wal_level = replica.
     private const int DecodesAtReplicaLevel = 19;
 
-    // Consumers get a transaction when these standbys have it. Otherwise one could be ahead of the next primary after a crash, and skip what that one writes instead.
+    // Consumers get a transaction when these standbys have it. Otherwise one could be ahead of the next primary after a crash, and skip
+    // what that one writes instead.
     private const string WaitedFor = "synchronized_standby_slots";
 
     /// <summary>The settings that this server lacks; empty when there is nothing to do.</summary>
     /// <param name="leaderSlots">The leader's slots; null when this server leads.</param>
-    public static IReadOnlyDictionary<string, string> MissingSettings(ClusterConfig config, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots)
+    public static IReadOnlyDictionary<string, string> MissingSettings(
+        ClusterConfig config, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots)
     {
         var wanted = new Dictionary<string, string>(StringComparer.Ordinal);
         if (!AreKept(config, server))
@@ -49,25 +52,32 @@ internal static partial class LogicalSlots
             }
         }
 
-        return wanted.Where(s => server.ReplicationSettings.TryGetValue(s.Key, out var present) && present != s.Value && !server.PendingSettings.Any(p => p.Name == s.Key))
+        return wanted.Where(s => server.ReplicationSettings.TryGetValue(s.Key, out var present) && present != s.Value
+            && !server.PendingSettings.Any(p => p.Name == s.Key))
             .ToDictionary(StringComparer.Ordinal);
     }
 
-    /// <summary>The leader's slots that no standby would copy yet. Those of a table's first copy are left alone: it would begin anew.</summary>
+    /// <summary>
+    /// The leader's slots that no standby would copy yet. Those of a table's first copy are left alone: it would begin anew.
+    /// </summary>
     public static IEnumerable<string> Unmarked(ClusterConfig config, PostgresStatus leader) =>
-        AreKept(config, leader) ? leader.Slots.Where(s => s is { Logical: true, Synced: false } && !TableCopy().IsMatch(s.Name)).Select(s => s.Name) : [];
+        AreKept(config, leader)
+            ? leader.Slots.Where(s => s is { Logical: true, Synced: false } && !TableCopy().IsMatch(s.Name)).Select(s => s.Name)
+            : [];
 
     /// <summary>The primary's logical slots that would not be there if this server led.</summary>
     public static IReadOnlyList<string> LostWith(PostgresStatus primary, PostgresStatus? next)
     {
-        var copied = next?.Slots.Where(s => s is { Logical: true, Synced: true }).Select(s => s.Name).ToHashSet(StringComparer.Ordinal) ?? [];
+        var copied = next?.Slots.Where(s => s is { Logical: true, Synced: true }).Select(s => s.Name).ToHashSet(StringComparer.Ordinal)
+            ?? [];
         return [.. primary.Slots.Where(s => s.Logical && !copied.Contains(s.Name)).Select(s => s.Name)];
     }
 
     /// <summary>Whether this server's standbys can copy logical slots at all.</summary>
     public static bool CanBeCopied(PostgresStatus server) => PostgresVersions.MajorOf(server.ServerVersion) >= FirstVersion;
 
-    private static bool AreKept(ClusterConfig config, PostgresStatus server) => config.Rejoin is { Slots: true, LogicalSlots: true } && CanBeCopied(server);
+    private static bool AreKept(ClusterConfig config, PostgresStatus server) =>
+        config.Rejoin is { Slots: true, LogicalSlots: true } && CanBeCopied(server);
 
     private static IEnumerable<string> Synchronous(PostgresStatus server) => server.Standbys
         .Where(s => s.SyncState is SyncState.Sync or SyncState.Quorum)

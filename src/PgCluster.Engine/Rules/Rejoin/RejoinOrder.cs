@@ -8,7 +8,9 @@ namespace PgCluster.Engine.Rules;
 /// <param name="KeepCopy">Keep what is discarded.</param>
 internal sealed record RejoinOrder(RepairMethod Request, RejoinMethod Planned, long? DiscardedBytes, bool KeepCopy)
 {
-    /// <summary>What was asked for, as the policy has it. A person who asks outranks [rejoin], which is about what agents do unasked.</summary>
+    /// <summary>
+    /// What was asked for, as the policy has it. A person who asks outranks [rejoin], which is about what agents do unasked.
+    /// </summary>
     public RejoinOptions Options => OptionsOf(Request, KeepCopy);
 
     /// <summary>True when a new copy may follow a rewind that did not help.</summary>

@@ -4,8 +4,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The rule by which a node comes back as a standby: follow when everything it has is part of the upstream's history, else take back what is not
-/// (pg_rewind), else start from a new copy; that also where the upstream no longer has the WAL it needs next. WAL that only this node has is never silently kept: a standby that replays it can never stream again.
+/// The rule by which a node comes back as a standby: follow when everything it has is part of the upstream's history, else take back what
+/// is not (pg_rewind), else start from a new copy; that also where the upstream no longer has the WAL it needs next. WAL that only this
+/// node has is never silently kept: a standby that replays it can never stream again.
 /// </summary>
 internal static class RejoinRule
 {
@@ -22,7 +23,9 @@ internal static class RejoinRule
     /// The same for an agent that acts without an operator. It discards only WAL that a promotion has given up. WAL of the leader's own
     /// timeline, or of a later one that the leader does not know, is what the leader has lost, and this node may have the only copy.
     /// </summary>
-    /// <param name="replacedTimeline">The highest timeline that is known to have been given up, beside those before the leader's own.</param>
+    /// <param name="replacedTimeline">
+    /// The highest timeline that is known to have been given up, beside those before the leader's own.
+    /// </param>
     /// <param name="hasRewrittenWal">True when the node has written WAL at positions where the leader has other WAL.</param>
     public static RejoinPlan DecideForAgent(RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal)
     {
@@ -70,7 +73,9 @@ internal static class RejoinRule
 
         if (node.SystemIdentifier != upstream.SystemIdentifier)
         {
-            var why = $"its data directory is of another cluster (system identifier {node.SystemIdentifier}, {upstream.Name} has {upstream.SystemIdentifier})";
+            var why =
+                $"its data directory is of another cluster (system identifier {node.SystemIdentifier}, "
+                    + $"{upstream.Name} has {upstream.SystemIdentifier})";
             return options.CloneAnyway
                 ? new RejoinPlan(RejoinMethod.Clone, $"{why}, and a clone was asked for", KeepCopy: options.KeepCopy)
                 : new RejoinPlan(RejoinMethod.Impossible, $"{why}: only a clone that is asked for explicitly replaces it");
@@ -89,7 +94,12 @@ internal static class RejoinRule
 
             // It would ask for it for ever. Nothing is lost that is not in the copy, so there is nothing to keep.
             _ when node.NextWal < upstream.OldestWal => Clone(
-                loss with { Method = RejoinMethod.Clone, Why = Text($"it needs the WAL from {node.NextWal} on, and the oldest that {upstream.Name} still has begins at {upstream.OldestWal}") },
+                loss with
+                {
+                    Method = RejoinMethod.Clone,
+                    Why = Text($"it needs the WAL from {node.NextWal} on, and the oldest that {upstream.Name} still has begins at ")
+                        + Text($"{upstream.OldestWal}")
+                },
                 options with { KeepCopy = false }),
             _ => loss,
         };
@@ -108,14 +118,15 @@ internal static class RejoinRule
         if (own.ForkFrom(upstream.History) is not { } fork)
         {
             return new RejoinPlan(
-                RejoinMethod.Clone, Text($"its timeline {own.Timeline} and timeline {upstream.History.Timeline} of {upstream.Name} have no ancestor in common"));
+                RejoinMethod.Clone, Text(
+                    $"its timeline {own.Timeline} and timeline {upstream.History.Timeline} of {upstream.Name} have no ancestor in common"));
         }
 
         // An upstream that never left the timeline they parted on may be behind that point: then the position is what they share.
         var limit = fork.Lsn is { } left && left < upstream.Position ? left : upstream.Position;
 
-        // pg_rewind takes two servers on timelines of one number for the same line, whatever their history says, and a source for complete up to
-        // the fork, whatever its position says.
+        // pg_rewind takes two servers on timelines of one number for the same line, whatever their history says, and a source for complete
+        // up to the fork, whatever its position says.
         var beyond = own.Timeline == upstream.History.Timeline || upstream.Position < fork.Lsn ? RejoinMethod.Clone : RejoinMethod.Rewind;
         var loss = new RejoinPlan(
             beyond, "", fork.Lsn, own.Timeline, node.WalEnd is { } end ? limit.BytesBehind(end) : null,
@@ -169,7 +180,9 @@ internal static class RejoinRule
 /// <summary>How a node comes back, and what that costs.</summary>
 /// <param name="Method">What to do.</param>
 /// <param name="Why">Why that, in a sentence.</param>
-/// <param name="Fork">Where its WAL and that of the server it is to follow part; null when both are on the same timeline, or nothing is known.</param>
+/// <param name="Fork">
+/// Where its WAL and that of the server it is to follow part; null when both are on the same timeline, or nothing is known.
+/// </param>
 /// <param name="DiscardedTimeline">Timeline of the WAL that would be lost; null when none would be, or nothing is known.</param>
 /// <param name="DiscardedBytes">How many bytes of WAL would be lost: 0 for none, null when unknown.</param>
 /// <param name="DiscardedFrom">Where the WAL that would be lost begins; null when none would be, or unknown.</param>

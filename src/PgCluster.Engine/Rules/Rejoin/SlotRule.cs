@@ -7,8 +7,8 @@ namespace PgCluster.Engine.Rules;
 internal static class SlotRule
 {
     /// <summary>
-    /// The nodes for which this server keeps WAL: every other one. A leader leaves out who does not stream and would make it keep more than the limit, until he streams
-    /// again: a disk that is full is worse than a new copy.
+    /// The nodes for which this server keeps WAL: every other one. A leader leaves out who does not stream and would make it keep more than
+    /// the limit, until he streams again: a disk that is full is worse than a new copy.
     /// </summary>
     /// <param name="server">Its server.</param>
     /// <param name="givenUp">Who was left out before.</param>
@@ -24,7 +24,10 @@ internal static class SlotRule
             }
 
             var slot = server.Slots.FirstOrDefault(s => !s.Logical && s.Name == SlotName.Of(node));
-            return slot is null ? givenUp.Contains(node) : !slot.Active && server.Lsn is { } written && slot.RestartLsn is { } at && at.BytesBehind(written) > config.Rejoin.SlotWalLimit;
+            return slot is null
+                ? givenUp.Contains(node)
+                : !slot.Active && server.Lsn is { } written && slot.RestartLsn is { } at
+                    && at.BytesBehind(written) > config.Rejoin.SlotWalLimit;
         }
     }
 
@@ -32,20 +35,24 @@ internal static class SlotRule
     public static bool Differ(PostgresStatus server, IReadOnlyCollection<string> kept)
     {
         var there = server.Slots.Where(s => !s.Logical && SlotName.IsOfNode(s.Name)).ToArray();
-        return there.Any(s => s.RestartLsn is null) || !there.Select(s => s.Name).ToHashSet(StringComparer.Ordinal).SetEquals(kept.Select(SlotName.Of));
+        return there.Any(s => s.RestartLsn is null)
+            || !there.Select(s => s.Name).ToHashSet(StringComparer.Ordinal).SetEquals(kept.Select(SlotName.Of));
     }
 
     /// <summary>
-    /// The slot of the leader that <paramref name="self"/> is to stream through, when the leader keeps one for it; empty for none, for a slot that is not there ends
-    /// streaming. Null, for no change, while the standby uses an operator's slot that the leader has too.
+    /// The slot of the leader that <paramref name="self"/> is to stream through, when the leader keeps one for it; empty for none, for a
+    /// slot that is not there ends streaming. Null, for no change, while the standby uses an operator's slot that the leader has too.
     /// </summary>
-    public static string? ToStreamThrough(ClusterConfig config, string self, PostgresStatus server, IReadOnlyList<ReplicationSlot> leaderSlots)
+    public static string? ToStreamThrough(
+        ClusterConfig config, string self, PostgresStatus server, IReadOnlyList<ReplicationSlot> leaderSlots)
     {
         var own = config.Rejoin.Slots && HasSlotOf(self, leaderSlots) ? SlotName.Of(self) : null;
         return !HasForeignSlot(server) ? own ?? "" : leaderSlots.Any(s => s.Name == server.UpstreamSlot) ? null : own;
     }
 
-    /// <summary>Advances the primary's idle slots whose nodes stream through another slot or none. They would retain WAL without limit.</summary>
+    /// <summary>
+    /// Advances the primary's idle slots whose nodes stream through another slot or none. They would retain WAL without limit.
+    /// </summary>
     public static IEnumerable<SlotChange> Bypassed(ClusterConfig config, PostgresStatus primary) =>
         from node in config.Nodes
         where config.Rejoin.Slots

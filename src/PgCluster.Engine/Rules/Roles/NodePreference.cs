@@ -3,13 +3,15 @@ using System.Globalization;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The order in which nodes are taken, for whatever they are taken: to lead, to be waited for, to follow. Most WAL, where that is at stake; then whom commits wait for; weight;
-/// the failure domain; what is left to replay; who streams already; the name, so that everybody who knows the same decides the same.
+/// The order in which nodes are taken, for whatever they are taken: to lead, to be waited for, to follow. Most WAL, where that is at stake;
+/// then whom commits wait for; weight; the failure domain; what is left to replay; who streams already; the name, so that everybody who
+/// knows the same decides the same.
 /// </summary>
 /// <remarks>
-/// The failure domain stands in one of two places. Where a set is chosen, spreading it is what the domain is for, and it goes before weight: <see cref="Spreading"/>. Where one node takes the place of
-/// another, another domain is a hint, and weight, which is the administrator's word on where the primary should be, goes before it: <see cref="InPlaceOf"/>. What is left to replay is less
-/// than either: within the limits that candidates have to keep it is the noise of the moment.
+/// The failure domain stands in one of two places. Where a set is chosen, spreading it is what the domain is for, and it goes before
+/// weight: <see cref="Spreading"/>. Where one node takes the place of another, another domain is a hint, and weight, which is the
+/// administrator's word on where the primary should be, goes before it: <see cref="InPlaceOf"/>. What is left to replay is less than
+/// either: within the limits that candidates have to keep it is the noise of the moment.
 /// </remarks>
 internal sealed class NodePreference : IComparer<RankingKey>
 {
@@ -52,7 +54,8 @@ internal sealed class NodePreference : IComparer<RankingKey>
             Criterion.Wal => $"{first.Name} has more WAL",
             Criterion.Sync => $"{first.Name} is {first.SyncState} and it is {second.SyncState}",
             Criterion.Domain => $"{first.Name} is in another failure domain than {second.FailureDomain}",
-            Criterion.Weight => string.Create(CultureInfo.InvariantCulture, $"{first.Name} has weight {first.Weight} and it has {second.Weight}"),
+            Criterion.Weight =>
+                string.Create(CultureInfo.InvariantCulture, $"{first.Name} has weight {first.Weight} and it has {second.Weight}"),
             Criterion.Lag => $"{first.Name} has less to replay",
             Criterion.Streams => $"{first.Name} streams already",
             _ => $"{first.Name} goes before it by name",

@@ -56,7 +56,8 @@ internal sealed class RoleCount
     public static bool MayVote(RoleMember member) => member is { NoFailover: false, Suspended: null };
 
     /// <summary>True for a voter that is of use. The primary is one whatever is said of it: it has every commit.</summary>
-    public static bool CountsAsVoter(RoleMember member) => member is { Role: MemberRole.Voter, IsOnline: true } && (member.IsPrimary || MayVote(member));
+    public static bool CountsAsVoter(RoleMember member) =>
+        member is { Role: MemberRole.Voter, IsOnline: true } && (member.IsPrimary || MayVote(member));
 
     /// <summary>True for a non-voting standby that is of use.</summary>
     public static bool CountsAsStandBy(RoleMember member) => member is { Role: MemberRole.StandBy, IsOnline: true, Suspended: null };

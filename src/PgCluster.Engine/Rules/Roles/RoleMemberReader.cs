@@ -4,14 +4,15 @@ using System.Text.Json;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Members from what people have at hand: written down by them (name, role, failure domain, weight, …), or the nodes of a cluster as Get-PgClusterNode and pgcluster nodes --json give
-/// them. Upper and lower case, underscores and hyphens in names do not matter.
+/// Members from what people have at hand: written down by them (name, role, failure domain, weight, …), or the nodes of a cluster as
+/// Get-PgClusterNode and pgcluster nodes --json give them. Upper and lower case, underscores and hyphens in names do not matter.
 /// </summary>
 internal static class RoleMemberReader
 {
     private static readonly JsonDocumentOptions Lenient = new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
 
-    private static readonly string[] Known = ["name", "role", "is_primary", "failure_domain", "weight", "is_online", "no_failover", "suspended"];
+    private static readonly string[] Known =
+        ["name", "role", "is_primary", "failure_domain", "weight", "is_online", "no_failover", "suspended"];
 
     /// <summary>Reads JSON: an array of members or nodes, or an object whose property members or nodes is one.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it is no such JSON; the message says where.</exception>
@@ -26,7 +27,9 @@ internal static class RoleMemberReader
                 : root;
             return list.ValueKind == JsonValueKind.Array && list.EnumerateArray().All(e => e.ValueKind == JsonValueKind.Object)
                 ? [.. list.EnumerateArray().Select(e => Read(e.EnumerateObject().Select(p => KeyValuePair.Create(p.Name, Value(p.Value)))))]
-                : throw Wrong("expected an array of members, for example [{ \"name\": \"pg01\", \"role\": \"primary\" }, { \"name\": \"pg02\", \"role\": \"spare\" }]");
+                : throw Wrong(
+                    "expected an array of members, for example [{ \"name\": \"pg01\", \"role\": \"primary\" }, { \"name\": "
+                        + "\"pg02\", \"role\": \"spare\" }]");
         }
         catch (JsonException e)
         {
@@ -36,7 +39,9 @@ internal static class RoleMemberReader
 
     /// <summary>Reads one member, or one node of a cluster: that is what has a state.</summary>
     /// <param name="fields">Its fields.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a field is not known or has no value that it can have.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: a field is not known or has no value that it can have.
+    /// </exception>
     public static RoleMember Read(IEnumerable<KeyValuePair<string, object?>> fields)
     {
         var all = new Dictionary<string, object?>(StringComparer.Ordinal);
@@ -96,15 +101,16 @@ internal static class RoleMemberReader
     }
 
     /// <summary>
-    /// A node of a cluster as one look at it shows it: named in synchronous_standby_names is a voter, streaming a stand-by, anything else a spare; online is who accepts connections. One look knows no
-    /// hysteresis.
+    /// A node of a cluster as one look at it shows it: named in synchronous_standby_names is a voter, streaming a stand-by, anything else a
+    /// spare; online is who accepts connections. One look knows no hysteresis.
     /// </summary>
     public static RoleMember Of(ClusterNode node)
     {
         return new RoleMember
         {
             Name = node.Name,
-            Role = node.Role == NodeRole.Primary || node.SyncState is SyncState.Sync or SyncState.Quorum or SyncState.Potential ? MemberRole.Voter
+            Role = node.Role == NodeRole.Primary || node.SyncState is SyncState.Sync or SyncState.Quorum or SyncState.Potential
+                ? MemberRole.Voter
                 : node.SyncState == SyncState.Async || node is { Role: NodeRole.Standby, State: NodeState.Running } ? MemberRole.StandBy
                 : MemberRole.Spare,
             IsPrimary = node.Role == NodeRole.Primary,
@@ -124,7 +130,8 @@ internal static class RoleMemberReader
         var plain => plain,
     };
 
-    private static string Plain(string name) => name.Replace("_", "", StringComparison.Ordinal).Replace("-", "", StringComparison.Ordinal).ToLowerInvariant();
+    private static string Plain(string name) =>
+        name.Replace("_", "", StringComparison.Ordinal).Replace("-", "", StringComparison.Ordinal).ToLowerInvariant();
 
     private static string Shown(string field) => Known.First(k => Plain(k) == field);
 
@@ -138,12 +145,15 @@ internal static class RoleMemberReader
         _ => element.GetRawText(),
     };
 
-    private static string Text(Dictionary<string, object?> all, string field) => Convert.ToString(all.GetValueOrDefault(field), CultureInfo.InvariantCulture) ?? "";
+    private static string Text(Dictionary<string, object?> all, string field) =>
+        Convert.ToString(all.GetValueOrDefault(field), CultureInfo.InvariantCulture) ?? "";
 
     private static int Number(Dictionary<string, object?> all, string field, string member) => all.GetValueOrDefault(field) switch
     {
         null => 0,
-        var value => int.TryParse(Convert.ToString(value, CultureInfo.InvariantCulture), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+        var value => int.TryParse(
+            Convert.ToString(value, CultureInfo.InvariantCulture), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture,
+            out var number)
             ? number
             : throw Wrong($"{Shown(field)} of {member} is '{value}', and should be a whole number"),
     };
@@ -169,9 +179,12 @@ internal static class RoleMemberReader
         where T : struct, Enum => all.GetValueOrDefault(field) switch
     {
         null => default,
-        var value => Enum.TryParse<T>(Plain(Convert.ToString(value, CultureInfo.InvariantCulture)!), ignoreCase: true, out var choice) && Enum.IsDefined(choice)
+        var value => Enum.TryParse<T>(Plain(Convert.ToString(value, CultureInfo.InvariantCulture)!), ignoreCase: true, out var choice)
+            && Enum.IsDefined(choice)
             ? choice
-            : throw Wrong($"{field} of {member} is '{value}'; known are {(typeof(T) == typeof(MemberRole) ? "Primary, " : "")}{string.Join(", ", Enum.GetNames<T>())}"),
+            : throw Wrong(
+                $"{field} of {member} is '{value}'; "
+                    + $"known are {(typeof(T) == typeof(MemberRole) ? "Primary, " : "")}{string.Join(", ", Enum.GetNames<T>())}"),
     };
 
     private static PgClusterException Wrong(string message) => new(Reason.InvalidArgument, message);

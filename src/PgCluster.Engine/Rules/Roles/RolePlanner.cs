@@ -4,7 +4,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>Follows <see cref="RoleRule"/> on paper until nothing is left to do, and says of each member why it ends where it does.</summary>
+/// <summary>
+/// Follows <see cref="RoleRule"/> on paper until nothing is left to do, and says of each member why it ends where it does.
+/// </summary>
 internal static class RolePlanner
 {
     /// <summary>Who would do in a candidate's place: as many as are named.</summary>
@@ -12,8 +14,8 @@ internal static class RolePlanner
 
     /// <summary>The changes to the roles asked for.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>: a number is out of range, or a name is missing or there twice. <see cref="Reason.NoPrimary"/>: no member is the primary, or it is offline.
-    /// <see cref="Reason.SplitBrain"/>: more than one is.
+    /// <see cref="Reason.InvalidArgument"/>: a number is out of range, or a name is missing or there twice. <see cref="Reason.NoPrimary"/>:
+    /// no member is the primary, or it is offline. <see cref="Reason.SplitBrain"/>: more than one is.
     /// </exception>
     public static RolePlan Balance(IReadOnlyList<RoleMember> members, RoleRequest request)
     {
@@ -25,7 +27,9 @@ internal static class RolePlanner
     /// <summary>The changes after which a member has no role and can be stopped.</summary>
     /// <param name="request">What is asked for; its numbers do not matter here.</param>
     /// <param name="node">The member that hands over.</param>
-    /// <exception cref="PgClusterException">As <see cref="Balance"/>, and <see cref="Reason.NodeNotFound"/>: there is no such member.</exception>
+    /// <exception cref="PgClusterException">
+    /// As <see cref="Balance"/>, and <see cref="Reason.NodeNotFound"/>: there is no such member.
+    /// </exception>
     public static RolePlan Handover(IReadOnlyList<RoleMember> members, RoleRequest request, string node)
     {
         var draft = new Draft(members, request);
@@ -63,11 +67,17 @@ internal static class RolePlanner
             switch (_after.Where(m => m.IsPrimary).ToArray())
             {
                 case []:
-                    throw new PgClusterException(Reason.NoPrimary, "no member is the primary, and without one there is nobody whose standbys could be chosen");
+                    throw new PgClusterException(
+                        Reason.NoPrimary, "no member is the primary, and without one there is nobody whose standbys could be chosen");
                 case [{ IsOnline: false } gone]:
-                    throw new PgClusterException(Reason.NoPrimary, $"the primary {gone.Name} is offline: who leads is decided by an election, and roles after that") { Target = gone.Name };
+                    throw new PgClusterException(
+                        Reason.NoPrimary, $"the primary {gone.Name} is offline: who leads is decided by an election, and roles after that")
+                    {
+                        Target = gone.Name
+                    };
                 case { Length: > 1 } several:
-                    throw new PgClusterException(Reason.SplitBrain, $"{string.Join(" and ", several.Select(m => m.Name))} are both the primary");
+                    throw new PgClusterException(
+                        Reason.SplitBrain, $"{string.Join(" and ", several.Select(m => m.Name))} are both the primary");
             }
         }
 
@@ -78,7 +88,8 @@ internal static class RolePlanner
                 if (_changes.Count == _request.MaxSteps)
                 {
                     _isComplete = false;
-                    _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"more than {_request.MaxSteps} changes are needed; the rest is for the next plan"));
+                    _warnings.Add(string.Create(
+                        CultureInfo.InvariantCulture, $"more than {_request.MaxSteps} changes are needed; the rest is for the next plan"));
                     break;
                 }
 
@@ -98,7 +109,9 @@ internal static class RolePlanner
         {
             if (!_places.TryGetValue(node, out var place))
             {
-                throw new PgClusterException(Reason.NodeNotFound, $"there is no member '{node}' among {string.Join(", ", _before.Select(m => m.Name))}") { Target = node };
+                throw new PgClusterException(
+                    Reason.NodeNotFound,
+                    $"there is no member '{node}' among {string.Join(", ", _before.Select(m => m.Name))}") { Target = node };
             }
 
             var own = _after[place];
@@ -126,7 +139,10 @@ internal static class RolePlanner
             }
 
             var degrades = given.IsNone && own.Role == MemberRole.Voter;
-            Change(_places[node], MemberRole.Spare, given.IsNone ? $"{node} leaves, and nobody can take its place" : $"{node} leaves, and {given.Candidates[0]} has its place", degrades, []);
+            Change(
+                _places[node], MemberRole.Spare,
+                given.IsNone ? $"{node} leaves, and nobody can take its place" : $"{node} leaves, and {given.Candidates[0]} has its place",
+                degrades, []);
         }
 
         public RolePlan ToPlan(string? handsOver)
@@ -183,7 +199,8 @@ internal static class RolePlanner
         private void Change(int place, MemberRole to, string why, bool degrades, IReadOnlyList<string> otherwise)
         {
             var member = _after[place];
-            _changes.Add(new RoleChange { Node = member.Name, From = member.Role, To = to, Why = why, Degrades = degrades, Otherwise = otherwise });
+            _changes.Add(
+                new RoleChange { Node = member.Name, From = member.Role, To = to, Why = why, Degrades = degrades, Otherwise = otherwise });
             _after[place] = member with { Role = to };
         }
 
@@ -210,13 +227,17 @@ internal static class RolePlanner
             return true;
         }
 
-        /// <summary>A voter that ends as a non-voting standby goes there at once: between the two it would stop streaming only to begin again.</summary>
+        /// <summary>
+        /// A voter that ends as a non-voting standby goes there at once: between the two it would stop streaming only to begin again.
+        /// </summary>
         private void Join()
         {
             for (var i = 0; i < _changes.Count; i++)
             {
                 var first = _changes[i];
-                var second = first is { From: MemberRole.Voter, To: MemberRole.Spare } ? _changes.FindIndex(i + 1, c => c.Node == first.Node) : -1;
+                var second = first is { From: MemberRole.Voter, To: MemberRole.Spare }
+                    ? _changes.FindIndex(i + 1, c => c.Node == first.Node)
+                    : -1;
                 if (second >= 0 && _changes[second].To == MemberRole.StandBy)
                 {
                     _changes[i] = first with { To = MemberRole.StandBy, Why = $"{first.Why}; {_changes[second].Why}" };
@@ -234,10 +255,12 @@ internal static class RolePlanner
             }
             else if (voters < _request.Voters)
             {
-                _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"only {voters} of {_request.Voters} requested voters: nobody else can be one"));
+                _warnings.Add(string.Create(
+                    CultureInfo.InvariantCulture, $"only {voters} of {_request.Voters} requested voters: nobody else can be one"));
             }
 
-            _warnings.AddRange(_after.Where(m => m is { Role: MemberRole.Voter, IsOnline: false }).Select(m => $"{m.Name} is offline and stays a voter: nobody can take its place"));
+            _warnings.AddRange(_after.Where(m => m is { Role: MemberRole.Voter, IsOnline: false })
+                .Select(m => $"{m.Name} is offline and stays a voter: nobody can take its place"));
         }
 
         private string Explain(RoleMember member, RoleCount census)
@@ -254,7 +277,9 @@ internal static class RolePlanner
 
             if (!member.IsOnline)
             {
-                return member.Role == MemberRole.StandBy ? "is offline, and stays a non-voting standby because nobody can take its place" : "is offline";
+                return member.Role == MemberRole.StandBy
+                    ? "is offline, and stays a non-voting standby because nobody can take its place"
+                    : "is offline";
             }
 
             if (member.Suspended is { } suspended)
@@ -267,14 +292,19 @@ internal static class RolePlanner
                 : After(MemberRole.Voter, member) ?? Enough(census.Voters, "voters");
             return member.Role == MemberRole.StandBy
                 ? $"is a non-voting standby already; no voter: {voter}"
-                : $"no voter: {voter}; no non-voting standby: " + (RoleRule.IsTooSmall(_after, _request) ? "its primary is alone" : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "non-voting standbys"));
+                : $"no voter: {voter}; no non-voting standby: " + (RoleRule.IsTooSmall(_after, _request)
+                    ? "its primary is alone"
+                    : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "non-voting standbys"));
         }
 
-        /// <summary>What put the last one that was given this role before a member that could have had it; null when it was given to nobody.</summary>
+        /// <summary>
+        /// What put the last one that was given this role before a member that could have had it; null when it was given to nobody.
+        /// </summary>
         private string? After(MemberRole role, RoleMember member) =>
             _last.TryGetValue(role, out var last) ? last.Preference.Why(last.Taken, RoleRule.Merits(member)) : null;
 
-        private static string Enough(int there, string what) => string.Create(CultureInfo.InvariantCulture, $"the {there} {what} that there are stay");
+        private static string Enough(int there, string what) =>
+            string.Create(CultureInfo.InvariantCulture, $"the {there} {what} that there are stay");
     }
 }
 

@@ -3,18 +3,25 @@ using System.Globalization;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The rules of the roles, one change at a time: what a member that starts takes for itself, what one that leaves hands over and to whom, and what the primary's side changes next
-/// so that there are as many voters and non-voting standbys as asked for, spread over the failure domains.
+/// The rules of the roles, one change at a time: what a member that starts takes for itself, what one that leaves hands over and to whom,
+/// and what the primary's side changes next so that there are as many voters and non-voting standbys as asked for, spread over the failure
+/// domains.
 /// </summary>
 /// <remarks>
-/// <para>Make before break: a voter is added before another leaves, and one that is offline or barred leaves after its place was taken. The primary is never demoted.</para>
 /// <para>
-/// It comes to an end. A voter is added only where there are too few, or in a failure domain that has none while another has two; one is taken away only where there are too many, from the domain
-/// that has the most, the primary counted. So the domains that have a voter become more and never fewer, until there are as many as voters asked for.
+/// Make before break: a voter is added before another leaves, and one that is offline or barred leaves after its place was taken. The
+/// primary is never demoted.
 /// </para>
 /// <para>
-/// A member marked no_failover is no voter, however few there are: an election needs the votes of the voters, and a commit that only it has could not be saved. It may be a non-voting standby. A suspended one
-/// is no voter either, counts for nothing, and keeps whatever else it has: it is out of service for a while, and asked for nothing. One that hands over keeps nothing. Weight and name move nobody who has a role.
+/// It comes to an end. A voter is added only where there are too few, or in a failure domain that has none while another has two; one is
+/// taken away only where there are too many, from the domain that has the most, the primary counted. So the domains that have a voter
+/// become more and never fewer, until there are as many as voters asked for.
+/// </para>
+/// <para>
+/// A member marked no_failover is no voter, however few there are: an election needs the votes of the voters, and a commit that only it has
+/// could not be saved. It may be a non-voting standby. A suspended one is no voter either, counts for nothing, and keeps whatever else it
+/// has: it is out of service for a while, and asked for nothing. One that hands over keeps nothing. Weight and name move nobody who has a
+/// role.
 /// </para>
 /// </remarks>
 internal static class RoleRule
@@ -37,8 +44,12 @@ internal static class RoleRule
         var census = new RoleCount(members, self);
         var others = members.Where(m => m.Name != self && m.IsOnline && m.Role < own.Role);
         return own.Role == MemberRole.Voter
-            ? Give(MemberRole.Voter, others.Where(RoleCount.MayVote), census.VoterPreference, int.MaxValue, _ => $"{self} leaves, and its vote goes to another")
-            : Give(MemberRole.StandBy, others.Where(m => m.Suspended is null), census.StandByPreference, int.MaxValue, _ => $"{self} leaves, and another streams in its place");
+            ? Give(
+                MemberRole.Voter, others.Where(RoleCount.MayVote), census.VoterPreference, int.MaxValue,
+                _ => $"{self} leaves, and its vote goes to another")
+            : Give(
+                MemberRole.StandBy, others.Where(m => m.Suspended is null), census.StandByPreference, int.MaxValue,
+                _ => $"{self} leaves, and another streams in its place");
     }
 
     /// <summary>The next change; none when the roles are as asked for, or as near to that as the members allow.</summary>
@@ -48,22 +59,28 @@ internal static class RoleRule
     {
         if (IsTooSmall(members, request))
         {
-            return Take(MemberRole.Spare, members.Where(m => m is { Role: MemberRole.Voter, IsPrimary: false }), _ => 0, most, _ => TooSmall(members.Count, request));
+            return Take(
+                MemberRole.Spare, members.Where(m => m is { Role: MemberRole.Voter, IsPrimary: false }), _ => 0, most,
+                _ => TooSmall(members.Count, request));
         }
 
         var census = new RoleCount(members);
-        return Spread(members, request, census, most) ?? Voters(members, request, census, most) ?? Idle(members, request, census, most) ?? StandBys(members, request, census, most);
+        return Spread(members, request, census, most) ?? Voters(members, request, census, most) ?? Idle(members, request, census, most)
+            ?? StandBys(members, request, census, most);
     }
 
     /// <summary>True when the cluster is too small for more than one voter.</summary>
-    internal static bool IsTooSmall(IReadOnlyList<RoleMember> members, RoleRequest request) => members.Count < Math.Min(UsefulSize, request.Voters);
+    internal static bool IsTooSmall(IReadOnlyList<RoleMember> members, RoleRequest request) =>
+        members.Count < Math.Min(UsefulSize, request.Voters);
 
     /// <summary>Why a small cluster has one voter.</summary>
     internal static string TooSmall(int members, RoleRequest request) => string.Create(
-        CultureInfo.InvariantCulture, $"{members} members are too few for {request.Voters} voters: ask for {members} voters and each is one");
+        CultureInfo.InvariantCulture,
+        $"{members} members are too few for {request.Voters} voters: ask for {members} voters and each is one");
 
     /// <summary>What the order of preference looks at.</summary>
-    internal static RankingKey Merits(RoleMember member) => new(member.Name, member.FailureDomain, member.Weight) { Streams = member.Role != MemberRole.Spare };
+    internal static RankingKey Merits(RoleMember member) =>
+        new(member.Name, member.FailureDomain, member.Weight) { Streams = member.Role != MemberRole.Spare };
 
     /// <summary>A failure domain without a voter, while another has two.</summary>
     private static RoleDecision? Spread(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most)
@@ -75,9 +92,11 @@ internal static class RoleRule
         }
 
         var preference = census.VoterPreference;
-        var decision = Give(MemberRole.Voter, members.Where(m => IsCandidate(m) && preference.IsElsewhere(m.FailureDomain)), preference, most, m => m.FailureDomain.Length == 0
-            ? $"{m.Name} shares no failure domain with a voter, and one domain has two"
-            : $"failure domain {m.FailureDomain} has no voter, and another has two");
+        var decision = Give(
+            MemberRole.Voter, members.Where(m => IsCandidate(m) && preference.IsElsewhere(m.FailureDomain)), preference, most,
+            m => m.FailureDomain.Length == 0
+                ? $"{m.Name} shares no failure domain with a voter, and one domain has two"
+                : $"failure domain {m.FailureDomain} has no voter, and another has two");
         return decision.IsNone ? null : decision;
     }
 
@@ -86,14 +105,20 @@ internal static class RoleRule
     {
         if (census.Voters < request.Voters)
         {
-            var added = Give(MemberRole.Voter, members.Where(IsCandidate), census.VoterPreference, most, _ => TooFew(census.Voters, request.Voters, "voters"));
+            var added = Give(
+                MemberRole.Voter, members.Where(IsCandidate), census.VoterPreference, most,
+                _ => TooFew(census.Voters, request.Voters, "voters"));
             if (!added.IsNone || request.Mode == RoleMode.Strict)
             {
                 return added.IsNone ? null : added;
             }
 
-            var dropped = Take(MemberRole.Spare, members.Where(m => m is { Role: MemberRole.Voter, IsOnline: false, IsPrimary: false }), _ => 0, most, m => string.Create(
-                CultureInfo.InvariantCulture, $"{m.Name} is offline and nobody can take its place: dropped, so that commits go on with {census.Voters} of {request.Voters} voters"));
+            var dropped = Take(
+                MemberRole.Spare, members.Where(m => m is { Role: MemberRole.Voter, IsOnline: false, IsPrimary: false }), _ => 0, most,
+                m => string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{m.Name} is offline and nobody can take its place: dropped, so that commits go on with {census.Voters} of "
+                        + $"{request.Voters} voters"));
             return dropped.IsNone ? null : dropped with { Degrades = true };
         }
 
@@ -105,7 +130,8 @@ internal static class RoleRule
         // Never the last of its domain while another has two.
         var crowded = census.VoterDomains < census.Voters;
         return Take(
-            MemberRole.Spare, members.Where(m => RoleCount.CountsAsVoter(m) && !m.IsPrimary && (!crowded || census.VotersBeside(m) > 1)), census.VotersBeside, most,
+            MemberRole.Spare, members.Where(m => RoleCount.CountsAsVoter(m) && !m.IsPrimary && (!crowded || census.VotersBeside(m) > 1)),
+            census.VotersBeside, most,
             m => TooMany(census.Voters, request.Voters, "voters", m, census.VotersBeside(m)));
     }
 
@@ -113,7 +139,8 @@ internal static class RoleRule
     private static RoleDecision? Idle(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most)
     {
         var missing = census.Voters < request.Voters;
-        var leavers = members.Where(m => m is { HandsOver: true, Suspended: not null, IsPrimary: false, Role: not MemberRole.Spare }).ToArray();
+        var leavers = members.Where(m => m is { HandsOver: true, Suspended: not null, IsPrimary: false, Role: not MemberRole.Spare })
+            .ToArray();
         var left = Take(MemberRole.Spare, leavers, m => m.Role == MemberRole.Voter ? 1 : 0, most, m => $"{m.Name} hands over");
         if (!left.IsNone)
         {
@@ -121,7 +148,8 @@ internal static class RoleRule
         }
 
         var barred = Take(
-            MemberRole.StandBy, members.Where(m => m is { Role: MemberRole.Voter, IsOnline: true, IsPrimary: false } && !RoleCount.MayVote(m)), _ => 0, most,
+            MemberRole.StandBy,
+            members.Where(m => m is { Role: MemberRole.Voter, IsOnline: true, IsPrimary: false } && !RoleCount.MayVote(m)), _ => 0, most,
             m => $"{m.Name} {Bar(m)}, so that no commit may wait for it");
         if (!barred.IsNone)
         {
@@ -129,8 +157,12 @@ internal static class RoleRule
         }
 
         var gone = Take(
-            MemberRole.Spare, members.Where(m => m is { Role: MemberRole.Voter, IsOnline: false, IsPrimary: false } && (!missing || !RoleCount.MayVote(m))), _ => 0, most,
-            m => missing ? $"{m.Name} {Bar(m)}, so that no commit may wait for it" : $"{m.Name} is offline, and there are voters enough without it");
+            MemberRole.Spare,
+            members.Where(m => m is { Role: MemberRole.Voter, IsOnline: false, IsPrimary: false } && (!missing || !RoleCount.MayVote(m))),
+            _ => 0, most,
+            m => missing
+                ? $"{m.Name} {Bar(m)}, so that no commit may wait for it"
+                : $"{m.Name} is offline, and there are voters enough without it");
         return gone.IsNone ? null : gone with { Degrades = missing };
     }
 
@@ -138,7 +170,8 @@ internal static class RoleRule
     private static RoleDecision StandBys(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most) =>
         census.StandBys < request.StandBys
             ? Give(
-                MemberRole.StandBy, members.Where(m => m is { Role: MemberRole.Spare, IsOnline: true, Suspended: null }), census.StandByPreference, most,
+                MemberRole.StandBy, members.Where(m => m is { Role: MemberRole.Spare, IsOnline: true, Suspended: null }),
+                census.StandByPreference, most,
                 _ => TooFew(census.StandBys, request.StandBys, "non-voting standbys"))
             : census.StandBys > request.StandBys
                 ? Take(
@@ -151,17 +184,22 @@ internal static class RoleRule
     /// <summary>What an administrator has against a member as a voter.</summary>
     internal static string Bar(RoleMember member) => member.Suspended is { } suspended ? $"is {suspended}" : "is marked no_failover";
 
-    private static bool IsCandidate(RoleMember member) => member is { IsOnline: true, Role: not MemberRole.Voter } && RoleCount.MayVote(member);
+    private static bool IsCandidate(RoleMember member) =>
+        member is { IsOnline: true, Role: not MemberRole.Voter } && RoleCount.MayVote(member);
 
     /// <summary>Gives a role to the best.</summary>
-    private static RoleDecision Give(MemberRole role, IEnumerable<RoleMember> candidates, NodePreference preference, int most, Func<RoleMember, string> why)
+    private static RoleDecision Give(
+        MemberRole role, IEnumerable<RoleMember> candidates, NodePreference preference, int most, Func<RoleMember, string> why)
     {
         var ordered = TopN.Of(candidates, m => preference.Stand(Merits(m)), preference.Compare, most);
-        return ordered.Count == 0 ? RoleDecision.None : new RoleDecision(role, [.. ordered.Select(m => m.Name)], why(ordered[0])) { Preference = preference };
+        return ordered.Count == 0
+            ? RoleDecision.None
+            : new RoleDecision(role, [.. ordered.Select(m => m.Name)], why(ordered[0])) { Preference = preference };
     }
 
     /// <summary>Takes a role away from one of where there are most, there from the one that is preferred least.</summary>
-    private static RoleDecision Take(MemberRole role, IEnumerable<RoleMember> members, Func<RoleMember, int> crowd, int most, Func<RoleMember, string> why)
+    private static RoleDecision Take(
+        MemberRole role, IEnumerable<RoleMember> members, Func<RoleMember, int> crowd, int most, Func<RoleMember, string> why)
     {
         var ordered = TopN.Of(members, m => (Crowd: crowd(m), Merits: Merits(m)), LastFirst, most);
         return ordered.Count == 0 ? RoleDecision.None : new RoleDecision(role, [.. ordered.Select(m => m.Name)], why(ordered[0]));
@@ -173,11 +211,13 @@ internal static class RoleRule
         return crowd != 0 ? crowd : Unspread.Compare(y.Merits, x.Merits);
     }
 
-    private static string TooFew(int there, int asked, string what) => string.Create(CultureInfo.InvariantCulture, $"only {there} of {asked} requested {what}");
+    private static string TooFew(int there, int asked, string what) =>
+        string.Create(CultureInfo.InvariantCulture, $"only {there} of {asked} requested {what}");
 
     private static string TooMany(int there, int asked, string what, RoleMember member, int beside) => string.Create(
         CultureInfo.InvariantCulture,
-        $"there are {there} {what} and {asked} are asked for{(beside > 1 ? $"; {beside} of them are in failure domain {member.FailureDomain}" : "")}");
+        $"there are {there} {what} and {asked} are asked "
+            + $"for{(beside > 1 ? $"; {beside} of them are in failure domain {member.FailureDomain}" : "")}");
 }
 
 /// <summary>One change of a role, with everybody it could be made with.</summary>

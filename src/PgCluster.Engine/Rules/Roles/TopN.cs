@@ -1,6 +1,8 @@
 namespace PgCluster.Engine.Rules;
 
-/// <summary>The first few of many in one pass: a plan asks for them at every step, and a sort of all members each time would be most of its work.</summary>
+/// <summary>
+/// The first few of many in one pass: a plan asks for them at every step, and a sort of all members each time would be most of its work.
+/// </summary>
 internal static class TopN
 {
     /// <summary>The first ones in order.</summary>

@@ -21,21 +21,26 @@ internal sealed class CommitQuorum(
     /// <summary>True when etcd is known to have gone back in time, and no leader has written the records since.</summary>
     public bool RecordsAreOutdated { get; init; }
 
-    /// <summary>R: how many of <paramref name="standbys"/> must be asked when a commit waits for <paramref name="count"/> of them.</summary>
+    /// <summary>
+    /// R: how many of <paramref name="standbys"/> must be asked when a commit waits for <paramref name="count"/> of them.
+    /// </summary>
     public static int VotesNeeded(int standbys, int count) => count == 0 ? 0 : Math.Max(1, standbys - count + 1);
 
     /// <summary>True for a standby that runs and belongs to the agent: only such a server knows how much WAL it has.</summary>
     public static bool IsStandby(PostgresStatus? server) =>
         server is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming, Restoring: false };
 
-    /// <summary>The WAL that as many standbys as a commit waits for have replayed; null when commits wait for none, or too few stream.</summary>
+    /// <summary>
+    /// The WAL that as many standbys as a commit waits for have replayed; null when commits wait for none, or too few stream.
+    /// </summary>
     public static Lsn? Replicated(string name, PostgresStatus primary, IReadOnlyCollection<string> nodes)
     {
         // Not the flush position, which may lie inside a record: a standby that is restarted then reports less.
         var policy = SynchronousPolicyRecord.Parse(name, primary.Timeline, primary.SynchronousStandbyNames);
         return policy.Count == 0 ? null : policy.Members(nodes)
             .Select(member => primary.Standbys
-                .Where(s => s.State == "streaming" && s.Name.Equals(member, StringComparison.OrdinalIgnoreCase) && s.ReplayLsn <= primary.FlushLsn)
+                .Where(s =>
+                    s.State == "streaming" && s.Name.Equals(member, StringComparison.OrdinalIgnoreCase) && s.ReplayLsn <= primary.FlushLsn)
                 .Min(s => s.ReplayLsn))
             .OrderDescending().ElementAtOrDefault(policy.Count - 1);
     }
@@ -80,12 +85,16 @@ internal sealed class CommitQuorum(
 
     private static QuorumProof Doubt(string why) => new([why], null, [], why);
 
-    /// <summary>A promotion has proved where the policy's commits end, or the candidate wrote them and its disk has not gone back.</summary>
+    /// <summary>
+    /// A promotion has proved where the policy's commits end, or the candidate wrote them and its disk has not gone back.
+    /// </summary>
     private bool IsSettled(SynchronousPolicyRecord policy, string candidate, WalPosition position) =>
         (policy.EndsAt is { } end && position.Contains(end))
         || (policy.Primary == candidate && !HasGoneBack(candidate, position));
 
-    /// <summary>True for the last leader when it has less WAL than it had flushed. It may also have lost what it confirmed as a standby.</summary>
+    /// <summary>
+    /// True for the last leader when it has less WAL than it had flushed. It may also have lost what it confirmed as a standby.
+    /// </summary>
     private bool HasGoneBack(string name, WalPosition position) => last?.Node == name && position.Lsn < last.Flushed;
 
     private (bool Met, string Text) Count(SynchronousPolicyRecord policy, string candidate, WalPosition position)
@@ -108,7 +117,9 @@ internal sealed class CommitQuorum(
         && server.Timeline < policy.Timeline
         && recorded!.InForce.TakeWhile(newer => !ReferenceEquals(newer, policy)).All(newer => newer.Primary != name);
 
-    /// <summary>Outdated records say nothing of where a commit is, so every node must be known to have no more than the candidate.</summary>
+    /// <summary>
+    /// Outdated records say nothing of where a commit is, so every node must be known to have no more than the candidate.
+    /// </summary>
     private QuorumProof WithoutRecords(string candidate, PostgresStatus own)
     {
         const string Outdated = "the records in etcd are older than the servers";

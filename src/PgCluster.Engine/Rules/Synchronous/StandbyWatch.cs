@@ -4,7 +4,10 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>How long each standby has been well, or away, as the leader's looks at its own server tell.</summary>
-/// <remarks>Away: it does not stream, or it streams and has flushed nothing for <see cref="SynchronousPolicyRule.Settled"/> although there was WAL, or the observers miss it.</remarks>
+/// <remarks>
+/// Away: it does not stream, or it streams and has flushed nothing for <see cref="SynchronousPolicyRule.Settled"/> although there was WAL,
+/// or the observers miss it.
+/// </remarks>
 internal sealed class StandbyWatch(
     NodeConfig self, ClusterConfig config, Func<string, bool?> isHealthy, Func<string, bool> isSuspended, Func<string, bool> isVoter,
     Func<bool> isCutOff, TimeProvider time)

@@ -4,7 +4,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>A list of synchronous standbys as PostgreSQL is told it. A commit under it is on at least <paramref name="Count"/> of the named standbys.</summary>
+/// <summary>
+/// A list of synchronous standbys as PostgreSQL is told it. A commit under it is on at least <paramref name="Count"/> of the named
+/// standbys.
+/// </summary>
 /// <param name="Method">ANY or FIRST.</param>
 /// <param name="Count">How many a commit waits for; 0 for none.</param>
 /// <param name="Standbys">The standbys named.</param>
@@ -30,7 +33,9 @@ internal sealed record SynchronousList(SynchronousMethod Method, int Count, IRea
     public static SynchronousList Parse(string text)
     {
         var policy = SynchronousPolicyRecord.Parse("", 0, text);
-        var method = text.TrimStart().StartsWith("ANY", StringComparison.OrdinalIgnoreCase) ? SynchronousMethod.Any : SynchronousMethod.First;
+        var method = text.TrimStart().StartsWith("ANY", StringComparison.OrdinalIgnoreCase)
+            ? SynchronousMethod.Any
+            : SynchronousMethod.First;
         return policy.Count == 0 ? None : new SynchronousList(method, policy.Count, policy.Standbys);
     }
 

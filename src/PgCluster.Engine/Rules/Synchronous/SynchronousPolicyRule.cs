@@ -9,21 +9,25 @@ namespace PgCluster.Engine.Rules;
 /// </summary>
 /// <remarks>
 /// <para>
-/// No acknowledged commit is lost on the way. A list goes on record before PostgreSQL is told to enforce it, beside those that were in force, and an election has to
-/// meet every one on record (R + W > N of each). Those before are dropped when it is certain that none of them is enforced any more, and as many standbys as the new list asks
-/// for have flushed past that moment: from then on each commit acknowledged under any of them is where the new list says.
+/// No acknowledged commit is lost on the way. A list goes on record before PostgreSQL is told to enforce it, beside those that were in
+/// force, and an election has to meet every one on record (R + W > N of each). Those before are dropped when it is certain that none of
+/// them is enforced any more, and as many standbys as the new list asks for have flushed past that moment: from then on each commit
+/// acknowledged under any of them is where the new list says.
 /// </para>
 /// <para>
-/// Somebody can lead on the way. Between two lists stands a wider one, whenever enough standbys are there for it: all of both, and as many of them to wait
-/// for as leave no more slack than the narrower of the two. Whoever could be elected under the old list can be under both, and the same of the new one.
+/// Somebody can lead on the way. Between two lists stands a wider one, whenever enough standbys are there for it: all of both, and as many
+/// of them to wait for as leave no more slack than the narrower of the two. Whoever could be elected under the old list can be under both,
+/// and the same of the new one.
 /// </para>
 /// <para>
-/// Voters are named. While fewer of them are there than there are places, nodes without a vote that are well stand in for them, until a voter is there or one of them is made a voter.
+/// Voters are named. While fewer of them are there than there are places, nodes without a vote that are well stand in for them, until a
+/// voter is there or one of them is made a voter.
 /// </para>
 /// <para>
-/// It does not flap. A standby comes on the list after <see cref="Settled"/> of streaming within the lag limit without a break (at once while protection has too few, or
-/// where it takes the place of one that is taken out of service), and leaves it when it has been away for as long as its absence may last. With method first, one that is on the list and well gives way only to one of a better failure domain, not
-/// for weight or name.
+/// It does not flap. A standby comes on the list after <see cref="Settled"/> of streaming within the lag limit without a break (at once
+/// while protection has too few, or where it takes the place of one that is taken out of service), and leaves it when it has been away for
+/// as long as its absence may last. With method first, one that is on the list and well gives way only to one of a better failure domain,
+/// not for weight or name.
 /// </para>
 /// </remarks>
 internal static class SynchronousPolicyRule
@@ -36,9 +40,12 @@ internal static class SynchronousPolicyRule
     /// <param name="primaryDomain">The primary's failure domain.</param>
     /// <param name="others">The other nodes.</param>
     /// <param name="present">The list in force.</param>
-    /// <param name="places">How many standbys are to be voters: a place that no voter can fill now is filled by another node that is well.</param>
+    /// <param name="places">
+    /// How many standbys are to be voters: a place that no voter can fill now is filled by another node that is well.
+    /// </param>
     public static SynchronousList Choose(
-        SynchronousConfig config, string primaryDomain, IReadOnlyList<SynchronousStandby> others, SynchronousList present, int places = int.MaxValue)
+        SynchronousConfig config, string primaryDomain, IReadOnlyList<SynchronousStandby> others, SynchronousList present,
+        int places = int.MaxValue)
     {
         if (config.Mode is SynchronousMode.Manual or SynchronousMode.Performance)
         {
@@ -48,28 +55,37 @@ internal static class SynchronousPolicyRule
         var preference = NodePreference.Spreading(primaryDomain);
         var may = others.Where(n => n.MayLead && !n.IsSuspended).OrderBy(n => n.Merits, preference).ToArray();
         var able = may.Where(n => present.Names(n.Name) ? !n.IsLost : n.WellFor >= Settled).ToArray();
-        var stopgaps = able.Where(n => !n.IsVoter).OrderBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.Merits, preference).Take(Math.Max(0, places - able.Count(n => n.IsVoter))).ToArray();
+        var stopgaps = able.Where(n => !n.IsVoter).OrderBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.Merits, preference)
+            .Take(Math.Max(0, places - able.Count(n => n.IsVoter))).ToArray();
         var there = able.Where(n => n.IsVoter || stopgaps.Contains(n)).ToArray();
         if (config.Mode == SynchronousMode.Protection && there.Length < config.Standbys)
         {
             // Commits wait in any case: whoever can end that is welcome, and the places that are left are kept for who held them.
             there = [.. there, .. may.Except(there)
-                .OrderBy(n => n.WellFor is null ? 1 : 0).ThenBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.IsVoter ? 0 : 1).ThenBy(n => n.Merits, preference)
+                .OrderBy(n => n.WellFor is null ? 1 : 0).ThenBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.IsVoter ? 0 : 1)
+                .ThenBy(n => n.Merits, preference)
                 .Take(config.Standbys - there.Length)];
         }
         else if (there.Length < config.Standbys)
         {
-            // Who is taken out of service is there still: whoever replaces it need not have been well for long, for until then commits would wait for nobody.
+            // Who is taken out of service is there still: whoever replaces it need not have been well for long, for until then commits
+            // would wait for nobody.
             var leaving = others.Count(n => n.IsSuspended && present.Names(n.Name) && !n.IsLost);
-            there = [.. there, .. may.Except(there).Where(n => n.WellFor is not null).Take(Math.Min(leaving, config.Standbys - there.Length))];
+            there =
+                [.. there, .. may.Except(there).Where(n => n.WellFor is not null).Take(Math.Min(leaving, config.Standbys - there.Length))];
         }
 
         var elsewhere = there.Where(n => preference.IsElsewhere(n.FailureDomain)).ToArray();
         SynchronousStandby[] named = config.Method == SynchronousMethod.Any
             ? elsewhere.Length >= config.Standbys ? elsewhere : there
-            : [.. there.OrderBy(n => preference.IsElsewhere(n.FailureDomain) ? 0 : 1).ThenBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.Merits, preference).Take(config.Standbys)];
+            : [
+                .. there.OrderBy(n => preference.IsElsewhere(n.FailureDomain) ? 0 : 1).ThenBy(n => present.Names(n.Name) ? 0 : 1)
+                    .ThenBy(n => n.Merits, preference).Take(config.Standbys)
+            ];
         var count = Math.Min(config.Standbys, named.Length);
-        return count == 0 ? SynchronousList.None : new SynchronousList(config.Method, count, [.. named.OrderBy(n => n.Merits, preference).Select(n => n.Name)]);
+        return count == 0
+            ? SynchronousList.None
+            : new SynchronousList(config.Method, count, [.. named.OrderBy(n => n.Merits, preference).Select(n => n.Name)]);
     }
 
     /// <summary>The next step.</summary>
@@ -80,7 +96,8 @@ internal static class SynchronousPolicyRule
         var enforced = present.Of(primary, timeline);
         if (recorded is null || !recorded.InForce.Any(enforced.IsSameAs))
         {
-            return new SynchronousStep(enforced.Before(recorded), null, $"PostgreSQL enforces '{situation.Server.SynchronousStandbyNames}'");
+            return new SynchronousStep(
+                enforced.Before(recorded), null, $"PostgreSQL enforces '{situation.Server.SynchronousStandbyNames}'");
         }
 
         var wanted = Choose(situation.Config, situation.PrimaryDomain, situation.Others, present, situation.Places);
@@ -100,7 +117,8 @@ internal static class SynchronousPolicyRule
 
         if (recorded.Previous is not null && !situation.IsWritten && situation.Config.Mode != SynchronousMode.Manual)
         {
-            return new SynchronousStep(null, present, "an agent before this one may have left another list where PostgreSQL reads it next time");
+            return new SynchronousStep(
+                null, present, "an agent before this one may have left another list where PostgreSQL reads it next time");
         }
 
         return recorded.Previous is not null && HasArrived(situation, present)
@@ -138,7 +156,8 @@ internal static class SynchronousPolicyRule
             return false;
         }
 
-        var arrived = situation.Server.Standbys.Where(s => s.State == "streaming" && s.FlushLsn >= since).Select(s => s.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        var arrived = situation.Server.Standbys.Where(s => s.State == "streaming" && s.FlushLsn >= since).Select(s => s.Name)
+            .ToHashSet(StringComparer.OrdinalIgnoreCase);
 
         // Once nobody is named, whoever leads next may be any of them.
         return present.Count == 0
@@ -151,7 +170,11 @@ internal static class SynchronousPolicyRule
         var lost = situation.Others.Where(n => present.Names(n.Name) && (n.IsLost || n.IsSuspended)).Select(n => n.IsSuspended
             ? $"{n.Name} is suspended"
             : string.Create(CultureInfo.InvariantCulture, $"{n.Name} has been away for {n.GoneFor!.Value.TotalSeconds:0.#} s")).ToArray();
-        string[] lesser = [.. situation.Others.Where(n => present.Names(n.Name) && !next.Names(n.Name) && !n.IsVoter && !n.IsLost && !n.IsSuspended).Select(n => $"{n.Name} is no voter")];
+        string[] lesser =
+        [
+            .. situation.Others.Where(n => present.Names(n.Name) && !next.Names(n.Name) && !n.IsVoter && !n.IsLost && !n.IsSuspended)
+                .Select(n => $"{n.Name} is no voter")
+        ];
         string[] come = [.. next.Standbys.Where(n => !present.Names(n))];
         return string.Join("; ", [
             $"'{present.Text}' becomes '{next.Text}'",
@@ -159,7 +182,11 @@ internal static class SynchronousPolicyRule
             .. lesser,
             .. come.Length > 0 ? [$"{string.Join(", ", come)} can be waited for"] : Array.Empty<string>(),
             .. next.Count < situation.Config.Standbys && situation.Config.Mode == SynchronousMode.Availability
-                ? [string.Create(CultureInfo.InvariantCulture, $"commits wait for {next.Count} of the {situation.Config.Standbys} standbys asked for")]
+                ? [
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"commits wait for {next.Count} of the {situation.Config.Standbys} standbys asked for")
+                ]
                 : Array.Empty<string>(),
         ]);
     }
@@ -172,13 +199,16 @@ internal static class SynchronousPolicyRule
 /// <param name="Server">Its server, at this look.</param>
 /// <param name="Recorded">What is on record; null when nothing is.</param>
 /// <param name="AloneSince">
-/// WAL position before which a commit may have been acknowledged under another list than the one PostgreSQL enforces now, and from which on none was; null while that is not
-/// certain yet.
+/// WAL position before which a commit may have been acknowledged under another list than the one PostgreSQL enforces now, and from which on
+/// none was; null while that is not certain yet.
 /// </param>
-/// <param name="IsWritten">True when this agent has written the list in force itself, so that nothing half done of an agent before it can come into force later.</param>
+/// <param name="IsWritten">
+/// True when this agent has written the list in force itself, so that nothing half done of an agent before it can come into force later.
+/// </param>
 /// <param name="Others">The other nodes.</param>
 internal sealed record SynchronousSituation(
-    SynchronousConfig Config, string Primary, string PrimaryDomain, PostgresStatus Server, SynchronousPolicyRecord? Recorded, Lsn? AloneSince,
+    SynchronousConfig Config, string Primary, string PrimaryDomain, PostgresStatus Server, SynchronousPolicyRecord? Recorded,
+    Lsn? AloneSince,
     bool IsWritten, IReadOnlyList<SynchronousStandby> Others)
 {
     /// <summary>How many standbys are to be voters.</summary>
@@ -191,7 +221,9 @@ internal sealed record SynchronousSituation(
 /// <param name="Weight">Preference among equals.</param>
 /// <param name="MayLead">False for one marked no_failover: a commit that only it has could not be saved by promoting it.</param>
 /// <param name="WellFor">How long it has streamed, within the lag limit and healthy, without a break; null when it does not.</param>
-/// <param name="GoneFor">How long it has not streamed, not moved although there was WAL to flush, or been unhealthy; null when it is there.</param>
+/// <param name="GoneFor">
+/// How long it has not streamed, not moved although there was WAL to flush, or been unhealthy; null when it is there.
+/// </param>
 /// <param name="Absence">How long it may be gone before commits do not wait for it any more.</param>
 internal sealed record SynchronousStandby(
     string Name, string FailureDomain, int Weight, bool MayLead, TimeSpan? WellFor, TimeSpan? GoneFor, TimeSpan Absence)

@@ -6,8 +6,8 @@ namespace PgCluster.Engine.State;
 internal static class DecisionLog
 {
     /// <summary>
-    /// Decides operation <paramref name="id"/> unless that was done, and returns the decision that stands. Reads before it writes, so an answer that was
-    /// lost on the way is found again by asking once more.
+    /// Decides operation <paramref name="id"/> unless that was done, and returns the decision that stands. Reads before it writes, so an
+    /// answer that was lost on the way is found again by asking once more.
     /// </summary>
     /// <param name="id">The operation.</param>
     /// <param name="state">The decision wanted.</param>
@@ -17,7 +17,8 @@ internal static class DecisionLog
     /// <see cref="Reason.PlanStale"/> when another operation has begun since; <see cref="Reason.LockLost"/> when a condition did not hold.
     /// </exception>
     public static async Task<OperationDecision> DecideAsync(
-        IClusterStore store, string id, DecisionState state, int timeline, IReadOnlyList<StoreCondition> conditions, CancellationToken cancellationToken)
+        IClusterStore store, string id, DecisionState state, int timeline, IReadOnlyList<StoreCondition> conditions,
+        CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -45,7 +46,8 @@ internal static class DecisionLog
             var now = await store.GetAsync(StoreKeys.Operation, cancellationToken);
             if (now?.ModRevision == entry.ModRevision)
             {
-                throw new PgClusterException(Reason.LockLost, $"operation {id} may not be decided by this caller any more: the lock is not its own");
+                throw new PgClusterException(
+                    Reason.LockLost, $"operation {id} may not be decided by this caller any more: the lock is not its own");
             }
         }
     }
@@ -65,9 +67,9 @@ internal enum DecisionState
 }
 
 /// <summary>
-/// The one record two agents decide by. It goes from Running to exactly one of the others by compare-and-put, so that the target's promotion and
-/// the old primary's return exclude each other even when the client that ran the operation is dead. It stays after the operation, and
-/// then says since which timeline who is the primary.
+/// The one record two agents decide by. It goes from Running to exactly one of the others by compare-and-put, so that the target's
+/// promotion and the old primary's return exclude each other even when the client that ran the operation is dead. It stays after the
+/// operation, and then says since which timeline who is the primary.
 /// </summary>
 /// <param name="Id">The operation.</param>
 /// <param name="State">The decision.</param>
@@ -76,7 +78,9 @@ internal enum DecisionState
 /// <param name="Timeline">The target's timeline since its promotion; 0 before.</param>
 internal sealed record OperationDecision(string Id, DecisionState State, string? From, string Target, int Timeline = 0)
 {
-    /// <summary>True when an operator forces a failover from a leader whose server does not answer: its agent is to kill that server.</summary>
+    /// <summary>
+    /// True when an operator forces a failover from a leader whose server does not answer: its agent is to kill that server.
+    /// </summary>
     public bool? Fences { get; init; }
 
     /// <summary>As JSON, as it stands in the store.</summary>

@@ -7,14 +7,19 @@ namespace PgCluster.Engine.State;
 /// <param name="Node">The node that led last.</param>
 /// <param name="Timeline">Its timeline.</param>
 /// <param name="Term">Its term.</param>
-/// <param name="Lsn">How far it had written when it last said so: what a takeover without a synchronous standby may lose is counted from there.</param>
+/// <param name="Lsn">
+/// How far it had written when it last said so: what a takeover without a synchronous standby may lose is counted from there.
+/// </param>
 /// <param name="Left">Why it gave the leadership back; null while it leads, and when its lease ended without a word.</param>
 /// <param name="Unguarded">
-/// True while nothing stops its server when its lease ends, because nobody was to take over: then its end does not prove that the server has stopped.
+/// True while nothing stops its server when its lease ends, because nobody was to take over: then its end does not prove that the server
+/// has stopped.
 /// </param>
 internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? Lsn = null, string? Left = null, bool Unguarded = false)
 {
-    /// <summary>WAL that its server had flushed. A data directory with less has gone back in time. Null until it has run as the primary.</summary>
+    /// <summary>
+    /// WAL that its server had flushed. A data directory with less has gone back in time. Null until it has run as the primary.
+    /// </summary>
     public Lsn? Flushed { get; init; }
 
     /// <summary>WAL that as many standbys as a commit waits for had replayed. A standby with less lacks acknowledged commits.</summary>
@@ -27,7 +32,8 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     public IReadOnlyList<string>? DurabilityGaps { get; init; }
 
     /// <summary>
-    /// True when the end of its lease does not prove that its server has stopped: nothing was to stop it, and it has not given the leadership back, which it does only after it has stopped.
+    /// True when the end of its lease does not prove that its server has stopped: nothing was to stop it, and it has not given the
+    /// leadership back, which it does only after it has stopped.
     /// </summary>
     [JsonIgnore]
     public bool MayStillRun => Unguarded && Left is null;
@@ -35,8 +41,11 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     /// <summary>Whether a node may be elected after it: where it may still run nobody but itself, or the two would run at once.</summary>
     public bool MayBeReplacedBy(string node) => !MayStillRun || node == Node;
 
-    /// <summary>The timeline of a promotion: above the standby's own, and above that of every earlier leader, even one it never heard of.</summary>
-    public static int NextTimeline(int own, LastLeader? last) => Math.Max(own, Math.Max(last?.Timeline ?? 0, last?.ReplacedTimeline ?? 0)) + 1;
+    /// <summary>
+    /// The timeline of a promotion: above the standby's own, and above that of every earlier leader, even one it never heard of.
+    /// </summary>
+    public static int NextTimeline(int own, LastLeader? last) =>
+        Math.Max(own, Math.Max(last?.Timeline ?? 0, last?.ReplacedTimeline ?? 0)) + 1;
 
     /// <summary>The record with which a node begins a term on a new timeline.</summary>
     /// <param name="previous">The record that it replaces; null when there is none.</param>

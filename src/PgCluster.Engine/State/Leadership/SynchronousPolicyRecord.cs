@@ -14,14 +14,15 @@ namespace PgCluster.Engine.State;
 /// <param name="Count">How many standbys a commit waits for; 0 when it waits for none.</param>
 /// <param name="Standbys">The standbys named; <c>*</c> for any.</param>
 /// <param name="Previous">
-/// The policy before, while commits that only it vouches for may still have to be found: it holds beside this one, until the standbys of this one have been
-/// seen to have everything up to the change. Null when there is none.
+/// The policy before, while commits that only it vouches for may still have to be found: it holds beside this one, until the standbys of
+/// this one have been seen to have everything up to the change. Null when there is none.
 /// </param>
 /// <param name="EndsAt">
 /// Set by the promotion that ended this policy: every commit that was acknowledged under it, and kept, lies at or before this position.
 /// </param>
 internal sealed partial record SynchronousPolicyRecord(
-    string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null, WalPosition? EndsAt = null)
+    string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null,
+    WalPosition? EndsAt = null)
 {
     /// <summary>This policy and every one before it that still holds, the newest first.</summary>
     [JsonIgnore]
@@ -56,14 +57,15 @@ internal sealed partial record SynchronousPolicyRecord(
         other is not null && Timeline == other.Timeline && AsksTheSameAs(other);
 
     /// <summary>
-    /// This policy before those that are on record. What asks the same of an election holds once, whatever its timeline: a leadership that moves faster than
-    /// the standbys are seen to arrive goes round among a few lists, and the record does not grow with each move.
+    /// This policy before those that are on record. What asks the same of an election holds once, whatever its timeline: a leadership that
+    /// moves faster than the standbys are seen to arrive goes round among a few lists, and the record does not grow with each move.
     /// </summary>
     public SynchronousPolicyRecord Before(SynchronousPolicyRecord? recorded)
     {
         List<SynchronousPolicyRecord> kept = [this];
         kept.AddRange((recorded?.InForce ?? []).Where(older => !kept.Exists(newer => newer.AsksTheSameAs(older))));
-        return kept.AsEnumerable().Reverse().Aggregate((SynchronousPolicyRecord?)null, (previous, policy) => policy with { Previous = previous })!;
+        return kept.AsEnumerable().Reverse()
+            .Aggregate((SynchronousPolicyRecord?)null, (previous, policy) => policy with { Previous = previous })!;
     }
 
     /// <summary>
@@ -81,7 +83,9 @@ internal sealed partial record SynchronousPolicyRecord(
         var count = form.Success ? int.Parse(form.Groups["count"].Value, CultureInfo.InvariantCulture) : 1;
         var list = form.Success ? form.Groups["list"].Value : text;
         string[] names = [.. Name().Matches(list).Select(m =>
-            m.Groups["quoted"].Success ? m.Groups["quoted"].Value.Replace("\"\"", "\"", StringComparison.Ordinal) : m.Groups["plain"].Value)];
+            m.Groups["quoted"].Success
+                ? m.Groups["quoted"].Value.Replace("\"\"", "\"", StringComparison.Ordinal)
+                : m.Groups["plain"].Value)];
         return new SynchronousPolicyRecord(primary, timeline, count, names);
     }
 

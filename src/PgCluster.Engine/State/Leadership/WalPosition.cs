@@ -14,7 +14,9 @@ internal sealed record WalPosition(int Timeline, Lsn Lsn)
 
     public bool IsAheadOf(WalPosition other) => Order.Compare(this, other) > 0;
 
-    /// <summary>True when a server at this position has all WAL up to <paramref name="other"/>. A later timeline alone does not prove that.</summary>
+    /// <summary>
+    /// True when a server at this position has all WAL up to <paramref name="other"/>. A later timeline alone does not prove that.
+    /// </summary>
     public bool Contains(WalPosition other) => Timeline >= other.Timeline && Lsn >= other.Lsn;
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Lsn} on timeline {Timeline}");

@@ -3,8 +3,8 @@ using System.Text.Json;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// Value of <c>/cluster</c>: which database system this cluster is. Written once, by the first leader or by whoever initialises the cluster, and never changed:
-/// a server with another system identifier is not of this cluster, and its agent leaves it alone.
+/// Value of <c>/cluster</c>: which database system this cluster is. Written once, by the first leader or by whoever initialises the
+/// cluster, and never changed: a server with another system identifier is not of this cluster, and its agent leaves it alone.
 /// </summary>
 /// <param name="SystemIdentifier">PostgreSQL's system identifier, made by initdb and the same on every server of the cluster.</param>
 /// <param name="InitializedAt">When it was written, by the writer's clock.</param>

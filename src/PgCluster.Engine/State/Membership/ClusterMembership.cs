@@ -2,7 +2,9 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>The nodes a process began its work with, and whether they still are the cluster's. When they are not, it ends its work and begins anew.</summary>
+/// <summary>
+/// The nodes a process began its work with, and whether they still are the cluster's. When they are not, it ends its work and begins anew.
+/// </summary>
 /// <param name="members">What stands in the store.</param>
 internal sealed class ClusterMembership(ClusterConfig file, Members members)
 {
@@ -23,7 +25,9 @@ internal sealed class ClusterMembership(ClusterConfig file, Members members)
     /// <summary>The records that are not in effect, each with why.</summary>
     public IReadOnlyDictionary<string, string> Refused(Members now) => MemberRule.Refused(file, now);
 
-    /// <summary>Compares with what stands in the store now; false, and <see cref="Changed"/> completes, when the work has to begin anew.</summary>
+    /// <summary>
+    /// Compares with what stands in the store now; false, and <see cref="Changed"/> completes, when the work has to begin anew.
+    /// </summary>
     public bool IsCurrent(Members now)
     {
         if (now.Revision == Revision || MemberOverlay.Apply(file, now).Equals(Config))
@@ -51,10 +55,12 @@ internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records
 
     /// <summary>Of these entries the ones that can be read.</summary>
     public static Members From(IReadOnlyList<StoreEntry> entries) => new(
-        entries.OrderBy(e => e.ModRevision).Select(e => (Name: e.Key[StoreKeys.Members.Length..], Record: MemberRecord.FromJson(e.Value))).Where(m => m.Record is not null)
+        entries.OrderBy(e => e.ModRevision).Select(e => (Name: e.Key[StoreKeys.Members.Length..], Record: MemberRecord.FromJson(e.Value)))
+            .Where(m => m.Record is not null)
             .ToDictionary(m => m.Name, m => m.Record!, StringComparer.Ordinal),
         entries.Select(e => e.ModRevision).DefaultIfEmpty().Max());
 
     /// <summary>All but these.</summary>
-    internal Members Without(IEnumerable<string> names) => this with { Records = Records.ExceptBy(names, r => r.Key, StringComparer.Ordinal).ToDictionary(StringComparer.Ordinal) };
+    internal Members Without(IEnumerable<string> names) =>
+        this with { Records = Records.ExceptBy(names, r => r.Key, StringComparer.Ordinal).ToDictionary(StringComparer.Ordinal) };
 }

@@ -3,14 +3,17 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// Lays the members that stand in the store over the nodes of a configuration file. Agents, observers and clients all see the cluster through this, so that they agree on
-/// its nodes whatever their files say.
+/// Lays the members that stand in the store over the nodes of a configuration file. Agents, observers and clients all see the cluster
+/// through this, so that they agree on its nodes whatever their files say.
 /// </summary>
 internal static class MemberOverlay
 {
-    /// <summary>The configuration that is in effect. Nodes of the file keep their place; those that only the store has follow by name.</summary>
+    /// <summary>
+    /// The configuration that is in effect. Nodes of the file keep their place; those that only the store has follow by name.
+    /// </summary>
     /// <param name="members">What stands in the store.</param>
-    public static ClusterConfig Apply(ClusterConfig file, Members members) => ApplyUnchecked(file, members.Without(MemberRule.Refused(file, members).Keys));
+    public static ClusterConfig Apply(ClusterConfig file, Members members) =>
+        ApplyUnchecked(file, members.Without(MemberRule.Refused(file, members).Keys));
 
     /// <summary>The same with the records that <see cref="MemberRule"/> refuses: to see what is wrong with them.</summary>
     internal static ClusterConfig ApplyUnchecked(ClusterConfig file, Members members)
@@ -39,7 +42,8 @@ internal static class MemberOverlay
 
     /// <summary>A node of its own out of a record; null when the record does not say enough.</summary>
     internal static NodeConfig? New(string name, MemberRecord record) =>
-        record is { Host: { } host, Agent: { } agent, Http: { } http } && HostPort.TryParse(agent) is { } agentAddress && HostPort.TryParse(http) is { } httpAddress
+        record is { Host: { } host, Agent: { } agent, Http: { } http } && HostPort.TryParse(agent) is { } agentAddress
+            && HostPort.TryParse(http) is { } httpAddress
             ? Change(new NodeConfig { Name = name, Host = host, Agent = agentAddress, Http = httpAddress }, record)
             : null;
 
@@ -58,7 +62,8 @@ internal static class MemberOverlay
 
     /// <summary>A pooler whose keeper is the agent of its node goes with that agent's address.</summary>
     private static PoolerConfig Beside(PoolerConfig pooler, ClusterConfig file, NodeConfig[] nodes) =>
-        file.Nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Agent == pooler.Keeper && nodes.FirstOrDefault(n => n.Name == pooler.Node) is { } now
+        file.Nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Agent == pooler.Keeper
+            && nodes.FirstOrDefault(n => n.Name == pooler.Node) is { } now
             ? pooler with { Keeper = now.Agent }
             : pooler;
 

@@ -4,8 +4,8 @@ using System.Text.Json.Nodes;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// Value of <c>/members/NAME</c>: what the cluster has agreed on about a node. It lies over the configuration files, field by field: what is null here is as the file says.
-/// A node that no file has is a member when host, agent and http are set.
+/// Value of <c>/members/NAME</c>: what the cluster has agreed on about a node. It lies over the configuration files, field by field: what
+/// is null here is as the file says. A node that no file has is a member when host, agent and http are set.
 /// </summary>
 internal sealed record MemberRecord
 {

@@ -2,7 +2,9 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>Holds the members of the store to the rules of a configuration file: their words end up in pg_hba.conf, in paths and in metrics.</summary>
+/// <summary>
+/// Holds the members of the store to the rules of a configuration file: their words end up in pg_hba.conf, in paths and in metrics.
+/// </summary>
 internal static class MemberRule
 {
     /// <summary>The records that are left out as a whole, by name, each with what is wrong.</summary>
@@ -29,18 +31,25 @@ internal static class MemberRule
     }
 
     /// <summary>
-    /// The node as its own agent takes it. Its file says where data and log are, or whoever writes to etcd would have a server of their choice copied to a new place and started, or its log appended to any file.
+    /// The node as its own agent takes it. Its file says where data and log are, or whoever writes to etcd would have a server of their
+    /// choice copied to a new place and started, or its log appended to any file.
     /// </summary>
     /// <param name="file">What that agent's file says.</param>
     /// <param name="node">The node as the cluster has it.</param>
-    /// <param name="holdsServer">Whether a directory has a server already: one that an earlier version has put there is not left for an older one.</param>
+    /// <param name="holdsServer">
+    /// Whether a directory has a server already: one that an earlier version has put there is not left for an older one.
+    /// </param>
     public static NodeConfig WithOwnPaths(ClusterConfig file, NodeConfig node, Func<string, bool> holdsServer)
     {
         var own = file.Nodes.FirstOrDefault(n => n.Name == node.Name);
         return node with
         {
-            DataDirectory = own is { DataDirectory.Length: > 0 } && !holdsServer(node.DataDirectory) ? own.DataDirectory : node.DataDirectory,
-            LogFile = own is { LogFile.Length: > 0 } ? own.LogFile : node.LogFile.EndsWith(".log", StringComparison.Ordinal) ? node.LogFile : "",
+            DataDirectory = own is { DataDirectory.Length: > 0 } && !holdsServer(node.DataDirectory)
+                ? own.DataDirectory
+                : node.DataDirectory,
+            LogFile = own is { LogFile.Length: > 0 } ? own.LogFile
+                : node.LogFile.EndsWith(".log", StringComparison.Ordinal) ? node.LogFile
+                : "",
         };
     }
 
@@ -66,7 +75,8 @@ internal static class MemberRule
         var placing = members.Records.Where(r => r.Value is not { Host: null, Port: null, Agent: null }).Select(r => r.Key);
         foreach (var (paths, message) in ConfigRules.NodesApart(config))
         {
-            var clashing = config.Nodes.Where((_, i) => paths.Any(path => path.StartsWith($"nodes[{i}].", StringComparison.Ordinal))).Select(n => n.Name);
+            var clashing = config.Nodes.Where((_, i) => paths.Any(path => path.StartsWith($"nodes[{i}].", StringComparison.Ordinal)))
+                .Select(n => n.Name);
             if (placing.Intersect(clashing, StringComparer.Ordinal).LastOrDefault() is { } name)
             {
                 return (name, message);

@@ -4,7 +4,8 @@ namespace PgCluster.Engine.State;
 /// <param name="Always">True for archive_mode = always: the server also archives as a standby.</param>
 /// <param name="SegmentBytes">wal_segment_size.</param>
 /// <param name="Position">
-/// The archive position: all WAL before it is archived. On a standby it is what the primary reported last, and null before the first report.
+/// The archive position: all WAL before it is archived. On a standby it is what the primary reported last, and null before the first
+/// report.
 /// </param>
 internal sealed record ArchiveState(bool Always, long SegmentBytes, Lsn? Position)
 {

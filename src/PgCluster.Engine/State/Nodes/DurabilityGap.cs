@@ -6,7 +6,9 @@ namespace PgCluster.Engine.State;
 /// </summary>
 internal static class DurabilityGap
 {
-    /// <summary>The server reports WAL as flushed that an operating system crash can lose. The only gap that matters on a standby.</summary>
+    /// <summary>
+    /// The server reports WAL as flushed that an operating system crash can lose. The only gap that matters on a standby.
+    /// </summary>
     public const string FsyncOff = "fsync = off";
 
     /// <summary>Stands for the role and database settings beyond those that are listed.</summary>

@@ -9,10 +9,16 @@ namespace PgCluster.Engine.State;
 /// <param name="ObservedAt">When, by the agent's clock.</param>
 internal sealed record NodeReport(string Name, PostgresStatus Postgres, string AgentVersion, DateTimeOffset ObservedAt)
 {
-    /// <summary>Host and port of the server as the agent's own configuration has them: what clients are led to while it is the primary. Null from an agent before this version.</summary>
+    /// <summary>
+    /// Host and port of the server as the agent's own configuration has them: what clients are led to while it is the primary. Null from an
+    /// agent before this version.
+    /// </summary>
     public string? Address { get; init; }
 
-    /// <summary>Machine and data directory of the agent: tells an agent that was started again from another one of the same name. Null from an agent before this version.</summary>
+    /// <summary>
+    /// Machine and data directory of the agent: tells an agent that was started again from another one of the same name. Null from an agent
+    /// before this version.
+    /// </summary>
     public string? Place { get; init; }
 
     /// <summary>True when the server ran already when its agent came: somebody else had started it.</summary>
@@ -21,10 +27,14 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// <summary>Revision of the latest change of the cluster's members that the agent works by; -1 before it has read any.</summary>
     public long MembersRevision { get; init; }
 
-    /// <summary>Why this node must not lead as it is: there is no guard and none can be started. Null when it may, as far as its agent knows.</summary>
+    /// <summary>
+    /// Why this node must not lead as it is: there is no guard and none can be started. Null when it may, as far as its agent knows.
+    /// </summary>
     public string? CannotLead { get; init; }
 
-    /// <summary>True while the agent knows that etcd has gone back in time; otherwise null. An agent that started later cannot know.</summary>
+    /// <summary>
+    /// True while the agent knows that etcd has gone back in time; otherwise null. An agent that started later cannot know.
+    /// </summary>
     public bool? RecordsAreOutdated { get; init; }
 
     /// <summary>The job that runs on the node; null when there is none, and from an older agent.</summary>
@@ -50,5 +60,6 @@ internal sealed class LsnJsonConverter : JsonConverter<Lsn>
     public override Lsn Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
         Lsn.TryParse(reader.GetString(), out var lsn) ? lsn : throw new JsonException("not an LSN");
 
-    public override void Write(Utf8JsonWriter writer, Lsn value, JsonSerializerOptions options) => writer.WriteStringValue(value.ToString());
+    public override void Write(Utf8JsonWriter writer, Lsn value, JsonSerializerOptions options) =>
+        writer.WriteStringValue(value.ToString());
 }

@@ -16,7 +16,9 @@ internal sealed record NodeSurvey
     /// <summary>True when pg_rewind can work on it: wal_log_hints or data checksums.</summary>
     public bool CanBeRewound { get; init; }
 
-    /// <summary>What the agents' role lacks there, as somebody would grant it; null when nothing, or an agent before this version answers.</summary>
+    /// <summary>
+    /// What the agents' role lacks there, as somebody would grant it; null when nothing, or an agent before this version answers.
+    /// </summary>
     public IReadOnlyList<string>? MissingRights { get; init; }
 
     /// <summary>max_wal_senders.</summary>

@@ -56,8 +56,9 @@ internal sealed partial record PostgresStatus
     public Lsn? ReplayLsn { get; init; }
 
     /// <summary>
-    /// Seconds that a standby's replay is behind; null on a primary and when unknown. A probe knows only the age of the last replayed commit
-    /// while received WAL is outstanding; the agent's answers over gRPC and HTTP add what <see cref="Operations.StandbyLag"/> measures.
+    /// Seconds that a standby's replay is behind; null on a primary and when unknown. A probe knows only the age of the last replayed
+    /// commit while received WAL is outstanding; the agent's answers over gRPC and HTTP add what <see cref="Operations.StandbyLag"/>
+    /// measures.
     /// </summary>
     public double? ReplayLagSeconds { get; init; }
 
@@ -91,10 +92,14 @@ internal sealed partial record PostgresStatus
     /// <summary>Replication slots of this server.</summary>
     public IReadOnlyList<ReplicationSlot> Slots { get; init; } = [];
 
-    /// <summary>The settings by which logical slots go along with a failover, as this server has them; without those that its version does not know.</summary>
+    /// <summary>
+    /// The settings by which logical slots go along with a failover, as this server has them; without those that its version does not know.
+    /// </summary>
     public IReadOnlyDictionary<string, string> ReplicationSettings { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>Databases whose text was sorted by another version of the system's collations than this host has: their indexes may be wrong here.</summary>
+    /// <summary>
+    /// Databases whose text was sorted by another version of the system's collations than this host has: their indexes may be wrong here.
+    /// </summary>
     public IReadOnlyList<string> OtherCollations { get; init; } = [];
 
     /// <summary>max_slot_wal_keep_size in MiB; -1 when slots may keep WAL until the disk is full, null when unknown.</summary>
@@ -104,7 +109,8 @@ internal sealed partial record PostgresStatus
     public IReadOnlyList<PendingSetting> PendingSettings { get; init; } = [];
 
     /// <summary>
-    /// The settings that a standby must have at least as large as its primary, else it stops replaying: see <see cref="Rules.RestartRule"/>.
+    /// The settings that a standby must have at least as large as its primary, else it stops replaying: see
+    /// <see cref="Rules.RestartRule"/>.
     /// </summary>
     public IReadOnlyDictionary<string, long> HotStandbyLimits { get; init; } = new Dictionary<string, long>();
 
@@ -121,7 +127,8 @@ internal sealed partial record PostgresStatus
     public double? ArchiveWaitSeconds { get; init; }
 
     /// <summary>
-    /// Why this server may acknowledge a commit that none of its synchronous standbys has flushed, one clause for each cause. Null when that is unknown.
+    /// Why this server may acknowledge a commit that none of its synchronous standbys has flushed, one clause for each cause. Null when
+    /// that is unknown.
     /// </summary>
     public IReadOnlyList<string>? DurabilityGaps { get; init; }
 

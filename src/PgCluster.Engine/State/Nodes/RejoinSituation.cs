@@ -41,7 +41,10 @@ internal sealed record RejoinNode
     /// <summary>Where its own WAL ends, received but not replayed WAL included; null when that could not be found out.</summary>
     public Lsn? WalEnd { get; init; }
 
-    /// <summary>Where the WAL begins that only its upstream can give it; null when it streams, has an archive to get WAL from (restore_command), or nobody can say.</summary>
+    /// <summary>
+    /// Where the WAL begins that only its upstream can give it; null when it streams, has an archive to get WAL from (restore_command), or
+    /// nobody can say.
+    /// </summary>
     public Lsn? NextWal { get; init; }
 
     /// <summary>wal_log_hints or data checksums are on, one of which pg_rewind needs.</summary>

@@ -9,7 +9,10 @@ internal enum ShutdownMode
     /// <summary>Ends at once; the next start recovers.</summary>
     Immediate,
 
-    /// <summary>As <see cref="Fast"/> for a primary, but the call returns once the shutdown checkpoint is written. The postmaster may still be sending WAL then.</summary>
+    /// <summary>
+    /// As <see cref="Fast"/> for a primary, but the call returns once the shutdown checkpoint is written. The postmaster may still be
+    /// sending WAL then.
+    /// </summary>
     UntilCheckpoint,
 
     /// <summary>As <see cref="Fast"/>, but waits for the archiver too.</summary>
@@ -20,7 +23,9 @@ internal enum ShutdownMode
 /// <param name="Name">The upstream node's name.</param>
 /// <param name="Host">Its host.</param>
 /// <param name="Port">Its port.</param>
-/// <param name="Slot">Physical slot to stream through (primary_slot_name), which has to be there; empty for none, null to leave the setting as it is.</param>
+/// <param name="Slot">
+/// Physical slot to stream through (primary_slot_name), which has to be there; empty for none, null to leave the setting as it is.
+/// </param>
 internal sealed record UpstreamAddress(string Name, string Host, int Port, string? Slot = null);
 
 /// <summary>A standby that was taken off its upstream.</summary>

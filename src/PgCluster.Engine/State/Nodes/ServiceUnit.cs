@@ -4,7 +4,8 @@ namespace PgCluster.Engine.State;
 internal static class ServiceUnit
 {
     /// <summary>
-    /// The unit that keeps a server, where the agent runs in another one: systemd takes the server's end for the unit's, and what it runs then meets the server that the agent has started since. Null when there is none.
+    /// The unit that keeps a server, where the agent runs in another one: systemd takes the server's end for the unit's, and what it runs
+    /// then meets the server that the agent has started since. Null when there is none.
     /// </summary>
     /// <param name="server">The postmaster's cgroups; null when they cannot be read.</param>
     /// <param name="agent">The agent's.</param>
@@ -12,5 +13,6 @@ internal static class ServiceUnit
 
     private static string? Of(string? cgroups) => (cgroups ?? "").Split('\n')
         .Select(line => line.Split(':', 3)).Where(parts => parts is [_, "" or "name=systemd", _])
-        .Select(parts => parts[2].Split('/').LastOrDefault(s => s.EndsWith(".service", StringComparison.Ordinal))).FirstOrDefault(unit => unit is not null);
+        .Select(parts => parts[2].Split('/').LastOrDefault(s => s.EndsWith(".service", StringComparison.Ordinal)))
+        .FirstOrDefault(unit => unit is not null);
 }

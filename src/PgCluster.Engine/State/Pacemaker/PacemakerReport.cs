@@ -62,7 +62,8 @@ internal sealed record PacemakerReport : IManagerReport
 /// <param name="Failures">How often its server failed, by what it did.</param>
 /// <param name="Evidence">What this is judged by, in the words of the resource agent.</param>
 internal sealed record PacemakerMember(
-    string Name, bool IsOnline, bool InStandby, NodeRole Role, SyncState SyncState, IReadOnlyDictionary<string, int> Failures, string Evidence)
+    string Name, bool IsOnline, bool InStandby, NodeRole Role, SyncState SyncState, IReadOnlyDictionary<string, int> Failures,
+    string Evidence)
 {
     /// <summary>The condition its server is in, as Pacemaker has it.</summary>
     public NodeState State { get; init; }

@@ -11,7 +11,9 @@ internal sealed record KeyedValue(string Key, string? Value, long Revision, int 
 /// <summary>Filters over a sequence of keyed values; each remembers what it let through, key by key.</summary>
 internal static class KeyedValueOperators
 {
-    /// <summary>Drops what is not newer than the last one of its key: a poll that was overtaken by the watch, or the other way round.</summary>
+    /// <summary>
+    /// Drops what is not newer than the last one of its key: a poll that was overtaken by the watch, or the other way round.
+    /// </summary>
     public static async IAsyncEnumerable<KeyedValue> WithRisingRevisions(
         this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -27,8 +29,8 @@ internal static class KeyedValueOperators
     }
 
     /// <summary>
-    /// What the two keys say together, from when both are known: a proxy that knew only the primary would lead clients back to a database they left.
-    /// Under a redirect in force a new primary changes nothing, and nothing is passed on.
+    /// What the two keys say together, from when both are known: a proxy that knew only the primary would lead clients back to a database
+    /// they left. Under a redirect in force a new primary changes nothing, and nothing is passed on.
     /// </summary>
     /// <param name="source">The values of the primary's key and of the redirect.</param>
     /// <param name="primaryKey">The primary's key.</param>

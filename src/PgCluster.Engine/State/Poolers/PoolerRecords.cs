@@ -23,7 +23,9 @@ internal sealed record PoolerDatabase(
 /// <param name="Database">The pooler's database it belongs to.</param>
 /// <param name="Address">IP address of the server; "unix" for a socket.</param>
 /// <param name="Port">Its port.</param>
-/// <param name="InUse">True while clients wait for it: one is linked to it, or it is being connected to, of which there is only one at a time.</param>
+/// <param name="InUse">
+/// True while clients wait for it: one is linked to it, or it is being connected to, of which there is only one at a time.
+/// </param>
 /// <param name="Client">The client that it works for, as the pooler calls it; empty for none.</param>
 internal sealed record PoolerServer(string Database, string Address, int Port, bool InUse, string Client = "");
 
@@ -42,7 +44,9 @@ internal sealed record PoolerCounts(int ClientsActive, int ClientsWaiting, int S
     public IReadOnlyList<string> PoolModes { get; init; } = [];
 }
 
-/// <summary>A PgBouncer as a new connection to its console finds it: what is asked over an old one may be true for that one alone.</summary>
+/// <summary>
+/// A PgBouncer as a new connection to its console finds it: what is asked over an old one may be true for that one alone.
+/// </summary>
 /// <param name="Databases">SHOW DATABASES.</param>
 /// <param name="Counts">SHOW POOLS and SHOW CONFIG.</param>
 internal sealed record PoolerSight(IReadOnlyList<PoolerDatabase> Databases, PoolerCounts Counts)
@@ -50,13 +54,17 @@ internal sealed record PoolerSight(IReadOnlyList<PoolerDatabase> Databases, Pool
     /// <summary>One that ends and does not say more.</summary>
     public static readonly PoolerSight Ending = new([], new PoolerCounts(0, 0, 0, "", "")) { IsEnding = true };
 
-    /// <summary>True when everything is paused by one PAUSE without a name, which SHOW DATABASES does not show. PgBouncer before 1.19 does not tell.</summary>
+    /// <summary>
+    /// True when everything is paused by one PAUSE without a name, which SHOW DATABASES does not show. PgBouncer before 1.19 does not tell.
+    /// </summary>
     public bool IsPaused { get; init; }
 
     /// <summary>True when it shuts down and only waits for its last clients: what is paused then cannot be resumed any more.</summary>
     public bool IsEnding { get; init; }
 
-    /// <summary>True when other processes may have the same port (so_reuseport), and what is said here reaches whichever the system chooses.</summary>
+    /// <summary>
+    /// True when other processes may have the same port (so_reuseport), and what is said here reaches whichever the system chooses.
+    /// </summary>
     public bool SharesPort { get; init; }
 
     /// <summary>How many connections to the server it may open.</summary>

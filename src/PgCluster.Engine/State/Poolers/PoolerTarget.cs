@@ -18,7 +18,8 @@ internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = n
                 && (database.Port != Address.Port
                     || !string.Equals(database.Host, Address.Host, StringComparison.OrdinalIgnoreCase)
                     || database.Database == InsteadOf))
-            .Select(database => string.Create(CultureInfo.InvariantCulture, $"{database.Name} at {database.Host}:{database.Port}/{database.Database}")));
+            .Select(database =>
+                string.Create(CultureInfo.InvariantCulture, $"{database.Name} at {database.Host}:{database.Port}/{database.Database}")));
 }
 
 /// <summary>What the store says about where poolers are to lead.</summary>
@@ -29,7 +30,8 @@ internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = n
 internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirect? Announced = null, string? Problem = null)
 {
     /// <summary>
-    /// The active redirect, else the primary. A redirect that cannot be read is not taken for none: clients would go back to a database they left.
+    /// The active redirect, else the primary. A redirect that cannot be read is not taken for none: clients would go back to a database
+    /// they left.
     /// </summary>
     public static WantedTarget Decide(KeyedValue primary, KeyedValue redirect)
     {
@@ -38,7 +40,8 @@ internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirec
         if (redirect.Value is not null && read is null)
         {
             return new WantedTarget(
-                revision, null, null, string.Create(CultureInfo.InvariantCulture, $"revision {redirect.Revision} has a redirect that cannot be read"));
+                revision, null, null,
+                string.Create(CultureInfo.InvariantCulture, $"revision {redirect.Revision} has a redirect that cannot be read"));
         }
 
         var announced = read is { State: RedirectState.Pending } ? read : null;
@@ -48,7 +51,8 @@ internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirec
         }
 
         return PrimaryAddress.TryParse(primary.Value, out var address)
-            ? new WantedTarget(revision, read?.InForce is { } moved ? moved.Target with { Address = address } : new PoolerTarget(address), announced)
+            ? new WantedTarget(
+                revision, read?.InForce is { } moved ? moved.Target with { Address = address } : new PoolerTarget(address), announced)
             : new WantedTarget(revision, null, announced, string.Create(
                 CultureInfo.InvariantCulture,
                 $"revision {primary.Revision} publishes no primary: {(primary.Value is null ? "absent" : $"'{primary.Value}'")}"));

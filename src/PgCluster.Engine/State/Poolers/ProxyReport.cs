@@ -10,9 +10,12 @@ namespace PgCluster.Engine.State;
 /// <param name="Version">The proxy's version.</param>
 /// <param name="Rehearsed">The announced run whose redirect it has tried on paper; null for none.</param>
 /// <param name="Objection">Why it could not follow that redirect; null when it could.</param>
-/// <param name="Mistake">What in its template keeps it from leading to the next primary, with file and line; null when nothing does.</param>
+/// <param name="Mistake">
+/// What in its template keeps it from leading to the next primary, with file and line; null when nothing does.
+/// </param>
 internal sealed record ProxyReport(
-    string Pooler, long Revision, string? Address, string? Error, string Version, Guid? Rehearsed = null, string? Objection = null, string? Mistake = null)
+    string Pooler, long Revision, string? Address, string? Error, string Version, Guid? Rehearsed = null, string? Objection = null,
+    string? Mistake = null)
 {
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.ProxyReport);

@@ -5,8 +5,8 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// Another database that the cluster's clients move to, as one record in the store. It goes from Pending to Active by compare-and-put only, after the
-/// pointer in the source database was flipped; without it poolers follow the primary.
+/// Another database that the cluster's clients move to, as one record in the store. It goes from Pending to Active by compare-and-put only,
+/// after the pointer in the source database was flipped; without it poolers follow the primary.
 /// </summary>
 /// <param name="RunId">The switchover.</param>
 /// <param name="State">How far it is.</param>
@@ -16,21 +16,27 @@ namespace PgCluster.Engine.State;
 /// <param name="SourceDatabase">The database of this cluster that its clients leave.</param>
 internal sealed record Redirect(Guid RunId, RedirectState State, string Host, int Port, string Database, string SourceDatabase)
 {
-    /// <summary>True when the other database is on this cluster: poolers lead to whoever is the primary, not to the host and port.</summary>
+    /// <summary>
+    /// True when the other database is on this cluster: poolers lead to whoever is the primary, not to the host and port.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool InCluster { get; init; }
 
     /// <summary>The system identifier of the other database's server; null when it could not be read, and from earlier versions.</summary>
     public string? SystemIdentifier { get; init; }
 
-    /// <summary>The servers of another cluster as host:port,host:port: host and port are kept at its primary. Null for one address.</summary>
+    /// <summary>
+    /// The servers of another cluster as host:port,host:port: host and port are kept at its primary. Null for one address.
+    /// </summary>
     public string? Servers { get; init; }
 
     /// <summary>True while the primary's agent finds no primary among <see cref="Servers"/>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool NoPrimary { get; init; }
 
-    /// <summary>Where an earlier switchover had led the clients: in force while this one is pending, and again after its way back.</summary>
+    /// <summary>
+    /// Where an earlier switchover had led the clients: in force while this one is pending, and again after its way back.
+    /// </summary>
     public Redirect? Before { get; init; }
 
     /// <summary>What poolers go by now; null for the primary's configured database.</summary>
@@ -61,7 +67,8 @@ internal sealed record Redirect(Guid RunId, RedirectState State, string Host, in
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.Redirect);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static Redirect? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.Redirect) is { IsUsable: true } redirect ? redirect : null;
+    public static Redirect? FromJson(string? json) =>
+        EngineJson.Read(json, EngineJson.Default.Redirect) is { IsUsable: true } redirect ? redirect : null;
 
     /// <summary>host:port/database.</summary>
     public override string ToString() => $"{new PrimaryAddress(Host, Port).ToHostAndPort()}/{Database}";

@@ -19,14 +19,18 @@ internal static class RedirectRecord
             if (entry is not null && entry.Value != redirect.Before?.ToJson() && Redirect.FromJson(entry.Value)?.RunId != redirect.RunId)
             {
                 throw new PgClusterException(
-                    Reason.PlanStale, $"another switchover has announced where clients go: {StoreKeys.Redirect} is not run {redirect.RunId}'s");
+                    Reason.PlanStale,
+                    $"another switchover has announced where clients go: {StoreKeys.Redirect} is not run {redirect.RunId}'s");
             }
 
             await store.CommitAsync([Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, active)], cancellationToken);
         }
     }
 
-    /// <summary>Takes a run's redirect away while it is in that state, and puts back the one before it. False when it was gone, or was not that any more.</summary>
+    /// <summary>
+    /// Takes a run's redirect away while it is in that state, and puts back the one before it. False when it was gone, or was not that any
+    /// more.
+    /// </summary>
     public static async Task<bool> RemoveAsync(IClusterStore store, Guid runId, RedirectState state, CancellationToken cancellationToken)
     {
         while (true)
@@ -37,7 +41,9 @@ internal static class RedirectRecord
                 return false;
             }
 
-            StoreOperation change = redirect.Before is { } before ? new StoreOperation.Put(StoreKeys.Redirect, before.ToJson()) : new StoreOperation.Delete(StoreKeys.Redirect);
+            StoreOperation change = redirect.Before is { } before
+                ? new StoreOperation.Put(StoreKeys.Redirect, before.ToJson())
+                : new StoreOperation.Delete(StoreKeys.Redirect);
             var commit = await store.CommitAsync([Unchanged(entry)], [change], cancellationToken);
             if (commit.Succeeded)
             {

@@ -19,10 +19,16 @@ internal interface IClusterStore : IAsyncDisposable
     /// <summary>Reads every key that begins with <paramref name="prefix"/>, ordered by key, with the revision of the reading.</summary>
     Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken);
 
-    /// <summary>Reads these keys, the few that begin with <paramref name="prefix"/>, and who holds the lock under <paramref name="lockPrefix"/>, all at one revision.</summary>
+    /// <summary>
+    /// Reads these keys, the few that begin with <paramref name="prefix"/>, and who holds the lock under <paramref name="lockPrefix"/>, all
+    /// at one revision.
+    /// </summary>
     Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken);
 
-    /// <summary>The first keys that begin with <paramref name="prefix"/>, as many as there are beyond <paramref name="keep"/>, but at most as one transaction can delete.</summary>
+    /// <summary>
+    /// The first keys that begin with <paramref name="prefix"/>, as many as there are beyond <paramref name="keep"/>, but at most as one
+    /// transaction can delete.
+    /// </summary>
     Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken);
 
     /// <summary>Writes a key, under a lease when one is given. Returns the revision.</summary>
@@ -55,7 +61,8 @@ internal interface IClusterStore : IAsyncDisposable
 
     /// <summary>
     /// Takes the fair lock under <paramref name="prefix"/>, waiting for those who came before. Laid out as etcd's own
-    /// concurrency package does (one key per lease, the lowest create-revision holds it), so that other tools that lock there are kept out too.
+    /// concurrency package does (one key per lease, the lowest create-revision holds it), so that other tools that lock there are kept out
+    /// too.
     /// </summary>
     /// <param name="prefix">Key prefix of the lock, ending in a slash.</param>
     /// <param name="holder">Who takes it and why; what others are told while they wait.</param>
@@ -83,8 +90,8 @@ internal interface IStoreLease : IAsyncDisposable
     TimeSpan TimeToLive { get; }
 
     /// <summary>
-    /// When the latest renewal that was granted was sent, as a timestamp of the store's clock (<see cref="TimeProvider.GetTimestamp"/>): the store does not
-    /// end the lease before <see cref="TimeToLive"/> after that moment.
+    /// When the latest renewal that was granted was sent, as a timestamp of the store's clock (<see cref="TimeProvider.GetTimestamp"/>):
+    /// the store does not end the lease before <see cref="TimeToLive"/> after that moment.
     /// </summary>
     long RenewedAt { get; }
 
@@ -94,7 +101,9 @@ internal interface IStoreLease : IAsyncDisposable
     /// </summary>
     CancellationToken Lost { get; }
 
-    /// <summary>Renews no more and revokes nothing: what was written under it stays for the time that is left, for a successor to take over.</summary>
+    /// <summary>
+    /// Renews no more and revokes nothing: what was written under it stays for the time that is left, for a successor to take over.
+    /// </summary>
     ValueTask AbandonAsync();
 }
 
@@ -112,7 +121,8 @@ internal interface IStoreLock : IAsyncDisposable
 }
 
 /// <summary>
-/// A watch that survives restarts of the store and the loss of an endpoint by resuming after the last revision it delivered. Disposing ends it.
+/// A watch that survives restarts of the store and the loss of an endpoint by resuming after the last revision it delivered. Disposing ends
+/// it.
 /// </summary>
 internal interface IStoreWatch : IAsyncDisposable
 {

@@ -1,10 +1,12 @@
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// Tracks a key or a prefix: a <see cref="StoreEvent.Current"/>, then every put and delete after it. After a gap, and <paramref name="retry"/> after an error of the store,
-/// it begins again with a new <see cref="StoreEvent.Current"/>. <paramref name="failed"/> hears of each error, and may throw to end the loop.
+/// Tracks a key or a prefix: a <see cref="StoreEvent.Current"/>, then every put and delete after it. After a gap, and
+/// <paramref name="retry"/> after an error of the store, it begins again with a new <see cref="StoreEvent.Current"/>.
+/// <paramref name="failed"/> hears of each error, and may throw to end the loop.
 /// </summary>
-internal sealed class KeyLoop(IClusterStore store, string key, bool isPrefix, TimeSpan retry, TimeProvider time, Action<PgClusterException> failed)
+internal sealed class KeyLoop(
+    IClusterStore store, string key, bool isPrefix, TimeSpan retry, TimeProvider time, Action<PgClusterException> failed)
 {
     /// <summary>How long one read may take, where that is less than the store allows.</summary>
     public TimeSpan ReadTimeout { get; init; } = Timeout.InfiniteTimeSpan;

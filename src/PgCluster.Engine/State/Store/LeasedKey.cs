@@ -2,8 +2,11 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>Keeps one key in the store for as long as this process lives: under a lease, written again when its value changes or the lease was lost.</summary>
-internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
+/// <summary>
+/// Keeps one key in the store for as long as this process lives: under a lease, written again when its value changes or the lease was lost.
+/// </summary>
+internal sealed partial class LeasedKey(
+    IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
 {
     private readonly KeptLease _kept = new(store, timeToLive);
     private TaskCompletionSource _changed = new();

@@ -6,7 +6,10 @@ namespace PgCluster.Engine.State;
 /// <summary>Several endless loops as one stream.</summary>
 internal static class Loops
 {
-    /// <summary>What the loops write to <paramref name="channel"/>. Ends quietly with the token, or with the error of the first loop that fails; no loop outlives the enumeration.</summary>
+    /// <summary>
+    /// What the loops write to <paramref name="channel"/>. Ends quietly with the token, or with the error of the first loop that fails; no
+    /// loop outlives the enumeration.
+    /// </summary>
     public static async IAsyncEnumerable<T> MergeAsync<T>(
         Channel<T> channel, Func<CancellationToken, IEnumerable<Task>> start, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -14,7 +17,8 @@ internal static class Loops
         var loops = Task.WhenAll(start(stop.Token).Select(async loop =>
         {
             await loop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            channel.Writer.TryComplete(loop.Exception?.InnerException ?? (stop.IsCancellationRequested ? null : new TaskCanceledException(loop)));
+            channel.Writer.TryComplete(
+                loop.Exception?.InnerException ?? (stop.IsCancellationRequested ? null : new TaskCanceledException(loop)));
         }));
         try
         {

@@ -27,7 +27,8 @@ internal sealed record StoreCommit(bool Succeeded, long Revision);
 internal abstract record StoreCondition(string Key)
 {
     /// <summary>The key is as it was read; <paramref name="read"/> is null when it was absent.</summary>
-    public static StoreCondition Unchanged(string key, StoreEntry? read) => read is null ? new Absent(key) : new ModRevisionIs(key, read.ModRevision);
+    public static StoreCondition Unchanged(string key, StoreEntry? read) =>
+        read is null ? new Absent(key) : new ModRevisionIs(key, read.ModRevision);
 
     /// <summary>The key is absent.</summary>
     public sealed record Absent(string Key) : StoreCondition(Key);

@@ -35,12 +35,14 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
                     yield return new Move(MoveKind.Look, i);
                 }
 
-                if (n is { Role: NodeRole.Primary, Server: not NodeState.Running } && LeaderOf(s, n) is null && IsWorthALook(s, n, Move.OthersHadTheirChance))
+                if (n is { Role: NodeRole.Primary, Server: not NodeState.Running } && LeaderOf(s, n) is null
+                    && IsWorthALook(s, n, Move.OthersHadTheirChance))
                 {
                     yield return new Move(MoveKind.Look, i, Move.OthersHadTheirChance);
                 }
 
-                if (setup.Mode != SynchronousMode.Manual && n.IsWritable && s.Nodes.Any(m => m != n && !Servers.IsStreamingFrom(s, m, n)) && IsWorthALook(s, n, Move.AwayForLong))
+                if (setup.Mode != SynchronousMode.Manual && n.IsWritable && s.Nodes.Any(m => m != n && !Servers.IsStreamingFrom(s, m, n))
+                    && IsWorthALook(s, n, Move.AwayForLong))
                 {
                     yield return new Move(MoveKind.Look, i, Move.AwayForLong);
                 }
@@ -76,7 +78,9 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
         seat.BeginTake(s, n, purpose, ballot, timeline, null, null);
     }
 
-    /// <summary>Who leads, as a node sees it: nobody, when it is another one that has been silent for so long that its server has been killed.</summary>
+    /// <summary>
+    /// Who leads, as a node sees it: nobody, when it is another one that has been silent for so long that its server has been killed.
+    /// </summary>
     private LeaderRecord? LeaderOf(ProtocolState s, ProtocolNode n) =>
         s.Store.Leader is { } leader && (leader.Node == n.Name || !s.Store.Read().IsOver(s.Now, setup.KillAfter)) ? leader : null;
 
@@ -102,13 +106,15 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
         };
     }
 
-    private bool Enforced(ProtocolState s, ProtocolNode n) => CrashRule.AnotherMayTakeOver(config, config.Nodes[n.Index]) && !s.Store.Suspended;
+    private bool Enforced(ProtocolState s, ProtocolNode n) =>
+        CrashRule.AnotherMayTakeOver(config, config.Nodes[n.Index]) && !s.Store.Suspended;
 
     /// <summary>A look that would change nothing is left out.</summary>
     private bool IsWorthALook(ProtocolState s, ProtocolNode n, int look)
     {
         var reported = (s.Store.ReportedPrimaries & (1 << n.Index)) != 0;
-        if (n.Starting || n.GuardDead || n.Enforced != Enforced(s, n) || reported != n is { Server: NodeState.Running, Role: NodeRole.Primary })
+        if (n.Starting || n.GuardDead || n.Enforced != Enforced(s, n)
+            || reported != n is { Server: NodeState.Running, Role: NodeRole.Primary })
         {
             return true;
         }
@@ -186,7 +192,9 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
             case NodeAction.Follow when store.Leader is not null:
                 n.Upstream = store.LeaderIndex;
                 break;
-            case NodeAction.Rejoin when store.Leader is not null && s.Nodes[store.LeaderIndex] is { IsWritable: true } leader && s.AreLinked(n.Index, leader.Index):
+            case NodeAction.Rejoin
+                when store.Leader is not null && s.Nodes[store.LeaderIndex] is { IsWritable: true } leader
+                    && s.AreLinked(n.Index, leader.Index):
                 Rejoin(n, leader);
                 break;
             case NodeAction.Fence or NodeAction.StepAside:
@@ -217,7 +225,8 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
             return;
         }
 
-        if (n.Purpose == NodeAction.Recover && CrashRule.ReleasesLeadership(config, config.Nodes[n.Index], s.Store.Policy, LastAsPrimary(s, n), []))
+        if (n.Purpose == NodeAction.Recover
+            && CrashRule.ReleasesLeadership(config, config.Nodes[n.Index], s.Store.Policy, LastAsPrimary(s, n), []))
         {
             Servers.Stop(n, NodeState.Crashed);
             Lease.Release(s, n);

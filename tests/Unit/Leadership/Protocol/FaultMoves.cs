@@ -55,7 +55,8 @@ internal sealed class FaultMoves(ProtocolSetup setup) : IProtocolMoves
             case MoveKind.CrashServer: Servers.Stop(n, NodeState.Crashed); return true;
             case MoveKind.FreezeServer: n.ServerFrozen = true; return true;
             case MoveKind.ThawServer: n.ServerFrozen = false; return true;
-            case MoveKind.FreezeNode: (n.Agent, n.ServerFrozen, n.GuardFrozen) = (AgentLife.Frozen, n.Server == NodeState.Running, true); return true;
+            case MoveKind.FreezeNode: (n.Agent, n.ServerFrozen, n.GuardFrozen) =
+                (AgentLife.Frozen, n.Server == NodeState.Running, true); return true;
             case MoveKind.ThawNode: (n.Agent, n.ServerFrozen, n.GuardFrozen) = (AgentLife.Runs, false, false); return true;
             case MoveKind.KillGuard: n.GuardDead = true; return true;
             case MoveKind.CallUnwell: n.Unwell = true; return true;

@@ -11,7 +11,10 @@ internal static class Invariants
 
     public const string SomebodyLeads = "(somebody leads)";
 
-    /// <summary>At most one server accepts writes. One whose deadline passed unseen by a guard that was frozen or dead is not counted: the seal of the votes is for that.</summary>
+    /// <summary>
+    /// At most one server accepts writes. One whose deadline passed unseen by a guard that was frozen or dead is not counted: the seal of
+    /// the votes is for that.
+    /// </summary>
     public static void OneNodeWrites(ProtocolState s)
     {
         var writable = s.Nodes.Where(n => n is { IsWritable: true, Late: false }).Select(n => n.Name).ToArray();

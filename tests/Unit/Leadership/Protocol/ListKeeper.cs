@@ -5,7 +5,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
-/// <summary>The leader's keeper of the list of synchronous standbys: <see cref="SynchronousPolicyRule"/> decides, this carries it out as the product's does.</summary>
+/// <summary>
+/// The leader's keeper of the list of synchronous standbys: <see cref="SynchronousPolicyRule"/> decides, this carries it out as the
+/// product's does.
+/// </summary>
 internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
 {
     /// <summary>True when a leader that speaks now changes anything.</summary>
@@ -16,11 +19,16 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
 
         // What it sees of the server now it may judge only later.
         var mayHold = setup.FineSteps && n.NamesBefore is not null && s.Store.Policy?.Previous is not null;
-        return mayHold || !step.IsNothing || s.Store.Last is not { } last || last.Lsn != server.Lsn || last.Unguarded == n.Enforced || n.StreamingSeen != Streaming(server)
-            || (s.Store.Policy?.Previous is not null && (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince) != (own.SeenNames, own.SeenTimeline, own.IsAlone, own.AloneSince));
+        return mayHold || !step.IsNothing || s.Store.Last is not { } last || last.Lsn != server.Lsn || last.Unguarded == n.Enforced
+            || n.StreamingSeen != Streaming(server)
+            || (s.Store.Policy?.Previous is not null
+                && (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince) != (own.SeenNames, own.SeenTimeline, own.IsAlone,
+                    own.AloneSince));
     }
 
-    /// <summary>One look of a leader at its list, and what it says in the store. What is to be enforced then is left to <see cref="Enforce"/>.</summary>
+    /// <summary>
+    /// One look of a leader at its list, and what it says in the store. What is to be enforced then is left to <see cref="Enforce"/>.
+    /// </summary>
     public void Speak(ProtocolState s, ProtocolNode n, PostgresStatus server, int look, Lease seat)
     {
         n.StreamingSeen = Streaming(server);
@@ -43,7 +51,8 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
         store.LastRevision = ++store.Revision;
         if (step.Record is { } record)
         {
-            (store.Policy, store.PolicyRevision) = (setup.Rules.PoliciesAreJoined ? record : record with { Previous = null }, store.Revision);
+            (store.Policy, store.PolicyRevision) =
+                (setup.Rules.PoliciesAreJoined ? record : record with { Previous = null }, store.Revision);
         }
 
         if (!n.Enforced)
@@ -74,7 +83,8 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
     public SynchronousPolicyRecord Prepare(ProtocolNode n, StoreBallot ballot, int timeline, Func<string, bool> isThere)
     {
         var present = SynchronousList.Parse(n.Names);
-        var own = SynchronousStandbyLoop.First(present, config, config.Nodes[n.Index], isThere, static _ => false, static _ => true, ballot.Last?.Node);
+        var own = SynchronousStandbyLoop.First(
+            present, config, config.Nodes[n.Index], isThere, static _ => false, static _ => true, ballot.Last?.Node);
         if (!own.IsSameAs(present))
         {
             Servers.SetNames(n, own.Text);
@@ -93,7 +103,8 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
     {
         if (n.SeenNames != server.SynchronousStandbyNames || n.SeenTimeline != server.Timeline)
         {
-            (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince) = (server.SynchronousStandbyNames, server.Timeline, false, setup.Rules.WaitsUntilAlone ? null : server.Lsn);
+            (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince) =
+                (server.SynchronousStandbyNames, server.Timeline, false, setup.Rules.WaitsUntilAlone ? null : server.Lsn);
         }
         else if (n.AloneSince is null)
         {
@@ -112,6 +123,7 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
     {
         var isHere = server.Standbys.Any(p => p.Name == m.Name);
         var away = (look & Move.AwayForLong) != 0 ? TimeSpan.MaxValue : TimeSpan.Zero;
-        return new SynchronousStandby(m.Name, "", 0, true, isHere ? TimeSpan.MaxValue : null, isHere ? null : away, TimeSpan.FromSeconds(2));
+        return new SynchronousStandby(
+            m.Name, "", 0, true, isHere ? TimeSpan.MaxValue : null, isHere ? null : away, TimeSpan.FromSeconds(2));
     }
 }

@@ -9,11 +9,15 @@ internal readonly record struct Move(MoveKind Kind, int Node = 0, int Other = 0)
     /// <summary>A look that finds the standbys that are away to have been away for long.</summary>
     public const int AwayForLong = 2;
 
-    public bool IsFault => Kind is MoveKind.Freeze or MoveKind.KillAgent or MoveKind.CrashServer or MoveKind.FreezeServer or MoveKind.FreezeNode or MoveKind.KillGuard
-        or MoveKind.CallUnwell or MoveKind.CutStore or MoveKind.CutPeers or MoveKind.LeasesAnew;
+    public bool IsFault =>
+        Kind is MoveKind.Freeze or MoveKind.KillAgent or MoveKind.CrashServer or MoveKind.FreezeServer or MoveKind.FreezeNode
+            or MoveKind.KillGuard
+            or MoveKind.CallUnwell or MoveKind.CutStore or MoveKind.CutPeers or MoveKind.LeasesAnew;
 
-    public bool Mends => Kind is MoveKind.Thaw or MoveKind.ThawNode or MoveKind.ThawServer or MoveKind.StartAgent or MoveKind.CallWell or MoveKind.HealStore or MoveKind.HealPeers
-        or MoveKind.PlanDies or MoveKind.Resume;
+    public bool Mends =>
+        Kind is MoveKind.Thaw or MoveKind.ThawNode or MoveKind.ThawServer or MoveKind.StartAgent or MoveKind.CallWell or MoveKind.HealStore
+            or MoveKind.HealPeers
+            or MoveKind.PlanDies or MoveKind.Resume;
 
     public override string ToString() => Kind switch
     {
@@ -22,7 +26,9 @@ internal readonly record struct Move(MoveKind Kind, int Node = 0, int Other = 0)
         MoveKind.Vote => $"{ProtocolModel.Name(Other)} votes for the election of {ProtocolModel.Name(Node)}",
         MoveKind.Stream or MoveKind.PlanBegins or MoveKind.CutPeers or MoveKind.HealPeers or MoveKind.FollowAnyone =>
             $"{ProtocolModel.Name(Node)} and {ProtocolModel.Name(Other)}: {Kind}",
-        MoveKind.Look => $"{ProtocolModel.Name(Node)}: looks{((Other & OthersHadTheirChance) != 0 ? ", others had their chance" : "")}{((Other & AwayForLong) != 0 ? ", who is away has been for long" : "")}",
+        MoveKind.Look =>
+            $"{ProtocolModel.Name(Node)}: looks{((Other & OthersHadTheirChance) != 0 ? ", others had their chance" : "")}"
+                + $"{((Other & AwayForLong) != 0 ? ", who is away has been for long" : "")}",
         MoveKind.Suspend or MoveKind.Resume or MoveKind.PlanDies or MoveKind.LeasesAnew => Kind.ToString(),
         _ => $"{ProtocolModel.Name(Node)}: {Kind}",
     };

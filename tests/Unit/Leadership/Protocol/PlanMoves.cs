@@ -79,7 +79,8 @@ internal sealed class PlanMoves(ProtocolSetup setup, Lease seat, AgentMoves agen
     {
         s.Plans++;
         s.Store.Lock = ++s.Serial;
-        s.Store.Decide(new OperationDecision((++s.Serial).ToString(CultureInfo.InvariantCulture), DecisionState.Running, from.Name, target.Name));
+        s.Store.Decide(
+            new OperationDecision((++s.Serial).ToString(CultureInfo.InvariantCulture), DecisionState.Running, from.Name, target.Name));
     }
 
     private static void Stop(ProtocolState s, ProtocolNode n)
@@ -115,7 +116,8 @@ internal sealed class PlanMoves(ProtocolSetup setup, Lease seat, AgentMoves agen
         var decided = ballot.Operation! with { State = DecisionState.Promoted, Timeline = n.Timeline + 1 };
         Invariants.HasAll(n, s.Acknowledged + s.Told, "is promoted by a plan");
         seat.BeginTake(
-            s, n, NodeAction.FinishTakeover, ballot, decided.Timeline, decided, keeper.Prepare(n, ballot, decided.Timeline, node => !s.Nodes[ProtocolModel.Index(node)].Unwell),
+            s, n, NodeAction.FinishTakeover, ballot, decided.Timeline, decided,
+            keeper.Prepare(n, ballot, decided.Timeline, node => !s.Nodes[ProtocolModel.Index(node)].Unwell),
             underLock: s.Store.Lock);
     }
 

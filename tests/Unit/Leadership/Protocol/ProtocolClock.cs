@@ -14,7 +14,10 @@ internal static class ProtocolClock
 
     public static int KillAfter { get; } = Ticks(Timing.KillAfter);
 
-    /// <summary>How long a node takes, by the store's clock, for what is that long by its own when its clock loses the whole margin within one lease.</summary>
+    /// <summary>
+    /// How long a node takes, by the store's clock, for what is that long by its own when its clock loses the whole margin within one
+    /// lease.
+    /// </summary>
     public static int Slow(int own) => ((own * TimeToLive) + KillAfter - 1) / KillAfter;
 
     private static int Ticks(TimeSpan time) => (int)Math.Round(time / Tick);

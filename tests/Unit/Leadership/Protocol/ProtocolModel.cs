@@ -5,14 +5,14 @@ using PgCluster.Engine.State;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>
-/// The protocol of the leader's lease as steps between states: a store with leases, and nodes with a server, an agent and a guard each. What is decided is decided by
-/// the product's own rules (<see cref="NodeRule"/>, <see cref="ElectionRule"/>, <see cref="CrashRule"/>, <see cref="SynchronousPolicyRule"/>,
-/// <see cref="LeaderTiming"/>); the model only carries it out, in any order that the world allows.
+/// The protocol of the leader's lease as steps between states: a store with leases, and nodes with a server, an agent and a guard each.
+/// What is decided is decided by the product's own rules (<see cref="NodeRule"/>, <see cref="ElectionRule"/>, <see cref="CrashRule"/>,
+/// <see cref="SynchronousPolicyRule"/>, <see cref="LeaderTiming"/>); the model only carries it out, in any order that the world allows.
 /// </summary>
 /// <remarks>
-/// What it assumes: a guard that lives kills within the safety margin, whatever the clocks' drift leaves of it. A guard that is frozen with its whole node, or killed, lets a
-/// deadline pass unseen: such a server is not counted among the writable ones until it has been stopped, and must not have anything acknowledged that a later leader
-/// lacks. Timelines are told apart by number only.
+/// What it assumes: a guard that lives kills within the safety margin, whatever the clocks' drift leaves of it. A guard that is frozen with
+/// its whole node, or killed, lets a deadline pass unseen: such a server is not counted among the writable ones until it has been stopped,
+/// and must not have anything acknowledged that a later leader lacks. Timelines are told apart by number only.
 /// </remarks>
 internal sealed class ProtocolModel
 {
@@ -37,7 +37,8 @@ internal sealed class ProtocolModel
         var agents = new AgentMoves(setup, config, _leaderLease, keeper);
         _moves =
         [
-            new TimeMoves(setup, _leaderLease), new SeatMoves(setup, _leaderLease), agents, new VoteMoves(setup, _leaderLease, keeper), new ServerMoves(setup), new PersonMoves(setup),
+            new TimeMoves(setup, _leaderLease), new SeatMoves(setup, _leaderLease), agents, new VoteMoves(setup, _leaderLease, keeper),
+            new ServerMoves(setup), new PersonMoves(setup),
             new FaultMoves(setup), new PlanMoves(setup, _leaderLease, agents, keeper),
         ];
     }
@@ -49,7 +50,11 @@ internal sealed class ProtocolModel
     /// <summary>Node a leads, the others stream from it.</summary>
     public ProtocolState Initial()
     {
-        var s = new ProtocolState { Store = new ProtocolStore(), Nodes = [.. Enumerable.Range(0, _setup.Nodes).Select(i => new ProtocolNode { Index = i })] };
+        var s = new ProtocolState
+        {
+            Store = new ProtocolStore(),
+            Nodes = [.. Enumerable.Range(0, _setup.Nodes).Select(i => new ProtocolNode { Index = i })]
+        };
         foreach (var n in s.Nodes)
         {
             n.Names = n.Index == 0 || _setup.Mode == SynchronousMode.Manual ? ListOf(n.Index).Text : "";

@@ -1,6 +1,9 @@
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
-/// <summary>The rules that the protocol stands on beside its deciders. A test breaks one at a time, to show what it is good for and that the search finds it.</summary>
+/// <summary>
+/// The rules that the protocol stands on beside its deciders. A test breaks one at a time, to show what it is good for and that the search
+/// finds it.
+/// </summary>
 internal sealed record ProtocolRules
 {
     /// <summary>What ends a server whose agent cannot.</summary>

@@ -34,10 +34,15 @@ internal sealed record ProtocolSetup
     /// <summary>True when all nodes' clocks lose the whole margin within one lease.</summary>
     public bool SlowClocks { get; init; } = true;
 
-    /// <summary>True when other steps may come between an agent's look and what it does about it, and between a renewal and its answer.</summary>
+    /// <summary>
+    /// True when other steps may come between an agent's look and what it does about it, and between a renewal and its answer.
+    /// </summary>
     public bool FineSteps { get; init; }
 
-    /// <summary>True when an agent can be frozen between its last look at its hold and the start of its server. Only <see cref="Invariants.NothingIsLost"/> holds then.</summary>
+    /// <summary>
+    /// True when an agent can be frozen between its last look at its hold and the start of its server. Only
+    /// <see cref="Invariants.NothingIsLost"/> holds then.
+    /// </summary>
     public bool FreezesInTheStart { get; init; }
 
     /// <summary>False when servers that nothing stops are let be, to see what clients lose by them.</summary>

@@ -47,8 +47,10 @@ internal sealed class ProtocolState
 
     public ProtocolState Clone() => new()
     {
-        Now = Now, Store = Store.Clone(), Nodes = [.. Nodes.Select(n => n.Clone())], StoppedAt = StoppedAt, Serial = Serial, Commits = Commits, Promotions = Promotions,
-        Faults = Faults, Suspensions = Suspensions, Plans = Plans, PeerCuts = PeerCuts, CommittedTerms = CommittedTerms, Acknowledged = Acknowledged, Told = Told,
+        Now = Now, Store = Store.Clone(), Nodes = [.. Nodes.Select(n => n.Clone())], StoppedAt = StoppedAt, Serial = Serial,
+        Commits = Commits, Promotions = Promotions,
+        Faults = Faults, Suspensions = Suspensions, Plans = Plans, PeerCuts = PeerCuts, CommittedTerms = CommittedTerms,
+        Acknowledged = Acknowledged, Told = Told,
     };
 
     private static int Pair(int i, int m) => 1 << ((Math.Min(i, m) * 4) + Math.Max(i, m));

@@ -46,7 +46,10 @@ internal sealed class ProtocolStore
 
     public int LeaderIndex => Leader is null ? -1 : ProtocolModel.Index(Leader.Node);
 
-    public StoreBallot Read() => new(Leader, LeaderRevision, BeatTerm, HeartbeatAt, BeatRevision, Last, LastRevision, Operation, OperationRevision, Policy, PolicyRevision);
+    public StoreBallot Read() =>
+        new(
+            Leader, LeaderRevision, BeatTerm, HeartbeatAt, BeatRevision, Last, LastRevision, Operation, OperationRevision, Policy,
+            PolicyRevision);
 
     public void Beat(int term, int now) => (BeatTerm, HeartbeatAt, BeatRevision) = (term, now, ++Revision);
 

@@ -23,6 +23,9 @@ internal static class Script
             }
         }
 
-        return new SearchResult(done.Count, Recovery.Fails(model, state) is { } why ? $"{Invariants.SomebodyLeads} {why}" : null, done) { TwoWriters = twoWriters };
+        return new SearchResult(done.Count, Recovery.Fails(model, state) is { } why ? $"{Invariants.SomebodyLeads} {why}" : null, done)
+        {
+            TwoWriters = twoWriters
+        };
     }
 }

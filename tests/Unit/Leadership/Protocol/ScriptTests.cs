@@ -22,8 +22,10 @@ public sealed class ScriptTests(ITestOutputHelper output)
                 Method = SynchronousMethod.First, OtherList = "FIRST 1 (c)", Faults = 1, Commits = 1, Kinds = ProtocolFaults.CrashServer,
                 Rules = new() { PoliciesAreJoined = joined },
             },
-            new(MoveKind.Commit, A), new(MoveKind.Stream, B, A), new(MoveKind.Acknowledge, A), new(MoveKind.ListByHand, A), new(MoveKind.Look, A), new(MoveKind.CrashServer, A),
-            new(MoveKind.Look, A), new(MoveKind.Serve, A), new(MoveKind.Look, C), new(MoveKind.Vote, C, C), new(MoveKind.Decide, C), new(MoveKind.TakeArrives, C),
+            new(MoveKind.Commit, A), new(MoveKind.Stream, B, A), new(MoveKind.Acknowledge, A), new(MoveKind.ListByHand, A),
+            new(MoveKind.Look, A), new(MoveKind.CrashServer, A),
+            new(MoveKind.Look, A), new(MoveKind.Serve, A), new(MoveKind.Look, C), new(MoveKind.Vote, C, C), new(MoveKind.Decide, C),
+            new(MoveKind.TakeArrives, C),
             new(MoveKind.TakeHeard, C), new(MoveKind.Serve, C));
 
         if (joined)
@@ -42,17 +44,23 @@ public sealed class ScriptTests(ITestOutputHelper output)
     [InlineData(true)]
     public void A_lead_that_does_not_look_again_leaves_the_key_with_a_node_that_must_not_use_it(bool looks)
     {
-        // a is frozen between its look and the lead it decided on. Meanwhile b leads, has a commit acknowledged, and gives the leadership back.
+        // a is frozen between its look and the lead it decided on. Meanwhile b leads, has a commit acknowledged, and gives the leadership
+        // back.
         var result = Script.Of(
             new ProtocolSetup
             {
-                Method = SynchronousMethod.First, FineSteps = true, Faults = 2, Commits = 1, Kinds = ProtocolFaults.FreezeAgent | ProtocolFaults.CrashServer,
+                Method = SynchronousMethod.First, FineSteps = true, Faults = 2, Commits = 1,
+                Kinds = ProtocolFaults.FreezeAgent | ProtocolFaults.CrashServer,
                 Rules = new() { LeadLooksAgain = looks },
             },
-            new(MoveKind.Time, 0, 10), new(MoveKind.Time, 0, 14), new(MoveKind.Look, A), new(MoveKind.Freeze, A), new(MoveKind.Time, 0, 6), new(MoveKind.LeaseEnds, 0, 1),
-            new(MoveKind.Look, B), new(MoveKind.Act, B), new(MoveKind.Vote, B, B), new(MoveKind.Vote, B, C), new(MoveKind.Decide, B), new(MoveKind.TakeArrives, B),
-            new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B), new(MoveKind.Look, C), new(MoveKind.Act, C), new(MoveKind.Commit, B), new(MoveKind.Stream, C, B),
-            new(MoveKind.Stream, C, B), new(MoveKind.Acknowledge, B), new(MoveKind.CrashServer, B), new(MoveKind.Look, B), new(MoveKind.Act, B), new(MoveKind.Serve, B),
+            new(MoveKind.Time, 0, 10), new(MoveKind.Time, 0, 14), new(MoveKind.Look, A), new(MoveKind.Freeze, A), new(MoveKind.Time, 0, 6),
+            new(MoveKind.LeaseEnds, 0, 1),
+            new(MoveKind.Look, B), new(MoveKind.Act, B), new(MoveKind.Vote, B, B), new(MoveKind.Vote, B, C), new(MoveKind.Decide, B),
+            new(MoveKind.TakeArrives, B),
+            new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B), new(MoveKind.Look, C), new(MoveKind.Act, C), new(MoveKind.Commit, B),
+            new(MoveKind.Stream, C, B),
+            new(MoveKind.Stream, C, B), new(MoveKind.Acknowledge, B), new(MoveKind.CrashServer, B), new(MoveKind.Look, B),
+            new(MoveKind.Act, B), new(MoveKind.Serve, B),
             new(MoveKind.Thaw, A), new(MoveKind.Act, A), new(MoveKind.TakeArrives, A), new(MoveKind.TakeHeard, A), new(MoveKind.Serve, A));
 
         if (looks)
@@ -72,18 +80,25 @@ public sealed class ScriptTests(ITestOutputHelper output)
     [InlineData(true, false)]
     public void A_list_that_leaves_the_record_while_somebody_acknowledges_by_it_loses_a_commit(bool waitsUntilAlone, bool asksOnceAlone)
     {
-        // b was away, and c alone is named. b's WAL sender still acknowledges by the list before, after a's agent has looked at its server and before it has judged what it saw.
+        // b was away, and c alone is named. b's WAL sender still acknowledges by the list before, after a's agent has looked at its server
+        // and before it has judged what it saw.
         var result = Script.Of(
             new ProtocolSetup
             {
                 Mode = SynchronousMode.Availability, Method = SynchronousMethod.First, FineSteps = true, Faults = 2, Commits = 1,
-                Kinds = ProtocolFaults.CutPeers | ProtocolFaults.CrashServer, Rules = new() { WaitsUntilAlone = waitsUntilAlone, AsksOnceAlone = asksOnceAlone },
+                Kinds = ProtocolFaults.CutPeers | ProtocolFaults.CrashServer,
+                Rules = new() { WaitsUntilAlone = waitsUntilAlone, AsksOnceAlone = asksOnceAlone },
             },
-            new(MoveKind.CutPeers, A, B), new(MoveKind.Look, A, Move.AwayForLong), new(MoveKind.Act, A), new(MoveKind.Look, A, Move.AwayForLong), new(MoveKind.Act, A),
-            new(MoveKind.Enforce, A), new(MoveKind.HealPeers, A, B), new(MoveKind.Look, A), new(MoveKind.Act, A), new(MoveKind.Look, A), new(MoveKind.Commit, A),
-            new(MoveKind.Stream, B, A), new(MoveKind.Acknowledge, A), new(MoveKind.SendersCatchUp, A), new(MoveKind.Act, A), new(MoveKind.Look, A), new(MoveKind.Act, A),
-            new(MoveKind.CrashServer, A), new(MoveKind.Look, A), new(MoveKind.Act, A), new(MoveKind.Serve, A), new(MoveKind.Look, C), new(MoveKind.Act, C),
-            new(MoveKind.Vote, C, C), new(MoveKind.Decide, C), new(MoveKind.TakeArrives, C), new(MoveKind.TakeHeard, C), new(MoveKind.Serve, C));
+            new(MoveKind.CutPeers, A, B), new(MoveKind.Look, A, Move.AwayForLong), new(MoveKind.Act, A),
+            new(MoveKind.Look, A, Move.AwayForLong), new(MoveKind.Act, A),
+            new(MoveKind.Enforce, A), new(MoveKind.HealPeers, A, B), new(MoveKind.Look, A), new(MoveKind.Act, A), new(MoveKind.Look, A),
+            new(MoveKind.Commit, A),
+            new(MoveKind.Stream, B, A), new(MoveKind.Acknowledge, A), new(MoveKind.SendersCatchUp, A), new(MoveKind.Act, A),
+            new(MoveKind.Look, A), new(MoveKind.Act, A),
+            new(MoveKind.CrashServer, A), new(MoveKind.Look, A), new(MoveKind.Act, A), new(MoveKind.Serve, A), new(MoveKind.Look, C),
+            new(MoveKind.Act, C),
+            new(MoveKind.Vote, C, C), new(MoveKind.Decide, C), new(MoveKind.TakeArrives, C), new(MoveKind.TakeHeard, C),
+            new(MoveKind.Serve, C));
 
         if (waitsUntilAlone && asksOnceAlone)
         {
@@ -106,11 +121,14 @@ public sealed class ScriptTests(ITestOutputHelper output)
         var result = Script.Of(
             new ProtocolSetup
             {
-                Nodes = 2, Standbys = 0, Commits = 0, Suspensions = 1, FineSteps = true, Kinds = ProtocolFaults.CutStore | ProtocolFaults.FreezeAgent,
+                Nodes = 2, Standbys = 0, Commits = 0, Suspensions = 1, FineSteps = true,
+                Kinds = ProtocolFaults.CutStore | ProtocolFaults.FreezeAgent,
                 Rules = new() { SaysSoBeforeItDisarms = saysSo },
             },
-            new(MoveKind.Suspend), new(MoveKind.Look, A), new(MoveKind.CutStore, A), new(MoveKind.Act, A), new(MoveKind.Freeze, A), new(MoveKind.Resume), new(MoveKind.Time, 0, 30),
-            new(MoveKind.LeaseEnds, 0, 1), new(MoveKind.Look, B), new(MoveKind.Act, B), new(MoveKind.Vote, B, B), new(MoveKind.Decide, B), new(MoveKind.TakeArrives, B),
+            new(MoveKind.Suspend), new(MoveKind.Look, A), new(MoveKind.CutStore, A), new(MoveKind.Act, A), new(MoveKind.Freeze, A),
+            new(MoveKind.Resume), new(MoveKind.Time, 0, 30),
+            new(MoveKind.LeaseEnds, 0, 1), new(MoveKind.Look, B), new(MoveKind.Act, B), new(MoveKind.Vote, B, B), new(MoveKind.Decide, B),
+            new(MoveKind.TakeArrives, B),
             new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B));
 
         Judge(saysSo, result);
@@ -131,8 +149,10 @@ public sealed class ScriptTests(ITestOutputHelper output)
                 Decide = s => NodeRule.Decide(s with { LastLeader = s.LastLeader is { } last ? last with { Unguarded = false } : null }),
                 Elect = s => ElectionRule.Decide(knows ? s : s with { LastLeader = s.LastLeader! with { Unguarded = false } }),
             },
-            new(MoveKind.Suspend), new(MoveKind.Look, A), new(MoveKind.Freeze, A), new(MoveKind.Resume), new(MoveKind.Time, 0, 30), new(MoveKind.LeaseEnds, 0, 1),
-            new(MoveKind.Look, B), new(MoveKind.Vote, B, B), new(MoveKind.Decide, B), new(MoveKind.TakeArrives, B), new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B));
+            new(MoveKind.Suspend), new(MoveKind.Look, A), new(MoveKind.Freeze, A), new(MoveKind.Resume), new(MoveKind.Time, 0, 30),
+            new(MoveKind.LeaseEnds, 0, 1),
+            new(MoveKind.Look, B), new(MoveKind.Vote, B, B), new(MoveKind.Decide, B), new(MoveKind.TakeArrives, B),
+            new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B));
 
         Judge(knows, result);
         Assert.Contains(new Move(MoveKind.Decide, B), result.Trace);
@@ -144,8 +164,10 @@ public sealed class ScriptTests(ITestOutputHelper output)
         // Nobody was to take over while the cluster was suspended, and b's lease ended before its promotion.
         var result = Script.Of(
             new ProtocolSetup { Suspensions = 1, Plans = 1, Faults = 0, FineSteps = true },
-            new(MoveKind.Suspend), new(MoveKind.Look, B), new(MoveKind.Act, B), new(MoveKind.PlanBegins, A, B), new(MoveKind.PlanStops, A), new(MoveKind.PlanPromotes, B),
-            new(MoveKind.TakeArrives, B), new(MoveKind.Time, 0, 30), new(MoveKind.LeaseEnds, 0, 1), new(MoveKind.Time, 0, 30), new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B),
+            new(MoveKind.Suspend), new(MoveKind.Look, B), new(MoveKind.Act, B), new(MoveKind.PlanBegins, A, B), new(MoveKind.PlanStops, A),
+            new(MoveKind.PlanPromotes, B),
+            new(MoveKind.TakeArrives, B), new(MoveKind.Time, 0, 30), new(MoveKind.LeaseEnds, 0, 1), new(MoveKind.Time, 0, 30),
+            new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B),
             new(MoveKind.StepDownStops, B), new(MoveKind.StepDownReleases, B), new(MoveKind.PlanDies), new(MoveKind.Resume));
 
         output.Sound(result);

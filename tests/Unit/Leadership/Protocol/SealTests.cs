@@ -1,6 +1,9 @@
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
-/// <summary>While commits wait for standbys none that was acknowledged is lost even where nothing stops the old primary: whoever voted receives nothing from it any more.</summary>
+/// <summary>
+/// While commits wait for standbys none that was acknowledged is lost even where nothing stops the old primary: whoever voted receives
+/// nothing from it any more.
+/// </summary>
 public sealed class SealTests(ITestOutputHelper output)
 {
     [Theory]
@@ -21,11 +24,21 @@ public sealed class SealTests(ITestOutputHelper output)
         // a crashed, nobody took over, and a is frozen after its last look at its lease: its guard finds nothing to kill, and b leads.
         const int a = 0, b = 1, c = 2;
         var result = Script.Of(
-            new ProtocolSetup { FreezesInTheStart = true, Faults = 2, Commits = 2, Kinds = ProtocolFaults.FreezeAgent | ProtocolFaults.CrashServer },
-            new(MoveKind.CrashServer, a), new(MoveKind.Look, a), new(MoveKind.Serve, a), new(MoveKind.Look, a, Move.OthersHadTheirChance), new(MoveKind.TakeArrives, a),
-            new(MoveKind.TakeHeard, a), new(MoveKind.Serve, a), new(MoveKind.Freeze, a), new(MoveKind.Time, 0, 30), new(MoveKind.LeaseEnds, 0, 3), new(MoveKind.Look, b),
-            new(MoveKind.Vote, b, b), new(MoveKind.Vote, b, c), new(MoveKind.Decide, b), new(MoveKind.TakeArrives, b), new(MoveKind.TakeHeard, b), new(MoveKind.Serve, b),
-            new(MoveKind.StartUnderWay, b), new(MoveKind.Look, c), new(MoveKind.Commit, b), new(MoveKind.Stream, c, b), new(MoveKind.Stream, c, b), new(MoveKind.Acknowledge, b),
+            new ProtocolSetup
+            {
+                FreezesInTheStart = true,
+                Faults = 2,
+                Commits = 2,
+                Kinds = ProtocolFaults.FreezeAgent | ProtocolFaults.CrashServer
+            },
+            new(MoveKind.CrashServer, a), new(MoveKind.Look, a), new(MoveKind.Serve, a), new(MoveKind.Look, a, Move.OthersHadTheirChance),
+            new(MoveKind.TakeArrives, a),
+            new(MoveKind.TakeHeard, a), new(MoveKind.Serve, a), new(MoveKind.Freeze, a), new(MoveKind.Time, 0, 30),
+            new(MoveKind.LeaseEnds, 0, 3), new(MoveKind.Look, b),
+            new(MoveKind.Vote, b, b), new(MoveKind.Vote, b, c), new(MoveKind.Decide, b), new(MoveKind.TakeArrives, b),
+            new(MoveKind.TakeHeard, b), new(MoveKind.Serve, b),
+            new(MoveKind.StartUnderWay, b), new(MoveKind.Look, c), new(MoveKind.Commit, b), new(MoveKind.Stream, c, b),
+            new(MoveKind.Stream, c, b), new(MoveKind.Acknowledge, b),
             new(MoveKind.Thaw, a), new(MoveKind.StartUnderWay, a), new(MoveKind.Commit, a), new(MoveKind.Acknowledge, a));
 
         output.Sound(result);
@@ -34,5 +47,13 @@ public sealed class SealTests(ITestOutputHelper output)
         Assert.DoesNotContain(new Move(MoveKind.Acknowledge, a), result.Trace);
     }
 
-    private static ProtocolSetup Unfenced => new() { ForbidsTwoWriters = false, Rules = new() { Guard = false }, Faults = 4, Commits = 5, Kinds = ProtocolFaults.FreezeAgent | ProtocolFaults.FreezeNode | ProtocolFaults.CutPeers };
+    private static ProtocolSetup Unfenced =>
+        new()
+        {
+            ForbidsTwoWriters = false,
+            Rules = new() { Guard = false },
+            Faults = 4,
+            Commits = 5,
+            Kinds = ProtocolFaults.FreezeAgent | ProtocolFaults.FreezeNode | ProtocolFaults.CutPeers
+        };
 }

@@ -10,5 +10,7 @@ internal sealed record SearchResult(int States, string? Violation, IReadOnlyList
 
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
-        $"{States} states: {Violation ?? "nothing found"}{string.Concat(Trace.Select((m, i) => string.Create(CultureInfo.InvariantCulture, $"\n{i + 1,3}. {m}")))}");
+        $"{States} states: "
+            + $"{Violation ?? "nothing found"}"
+            + $"{string.Concat(Trace.Select((m, i) => string.Create(CultureInfo.InvariantCulture, $"\n{i + 1,3}. {m}")))}");
 }

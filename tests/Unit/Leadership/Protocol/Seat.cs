@@ -11,7 +11,8 @@ internal sealed class Lease(ProtocolSetup setup)
     /// <summary>From that age of its latest renewal on a node must not rely on its hold.</summary>
     public int Limit(ProtocolNode n) => setup.Real(n.Guarded ? ProtocolClock.StopAfter : ProtocolClock.TimeToLive);
 
-    public bool IsHeld(ProtocolState s, ProtocolNode n) => n is { Lease: not 0, Lost: false } && (!setup.Rules.SeatGoesByTheClock || s.Now - n.RenewedAt < Limit(n));
+    public bool IsHeld(ProtocolState s, ProtocolNode n) =>
+        n is { Lease: not 0, Lost: false } && (!setup.Rules.SeatGoesByTheClock || s.Now - n.RenewedAt < Limit(n));
 
     public void Arm(ProtocolNode n, int renewedAt) => n.GuardAt = setup.Rules.Guard ? renewedAt + setup.Real(setup.KillAfter) : 0;
 
@@ -37,7 +38,8 @@ internal sealed class Lease(ProtocolSetup setup)
 
     /// <summary>Sends the transaction that takes the leadership.</summary>
     public void BeginTake(
-        ProtocolState s, ProtocolNode n, NodeAction purpose, StoreBallot ballot, int timeline, OperationDecision? operation, SynchronousPolicyRecord? policy, bool vouched = false,
+        ProtocolState s, ProtocolNode n, NodeAction purpose, StoreBallot ballot, int timeline, OperationDecision? operation,
+        SynchronousPolicyRecord? policy, bool vouched = false,
         int underLock = 0)
     {
         Leave(n);
@@ -60,7 +62,9 @@ internal sealed class Lease(ProtocolSetup setup)
         var (take, store) = (n.Take!, s.Store);
         var b = take.Ballot;
         var asRead = (!setup.Rules.TakeNeedsTheKeyAsRead || b.LeaderRevision == store.LeaderRevision)
-            && (!setup.Rules.TakeNeedsTheRestAsRead || (b.LastRevision == store.LastRevision && b.OperationRevision == store.OperationRevision && b.PolicyRevision == store.PolicyRevision))
+            && (!setup.Rules.TakeNeedsTheRestAsRead
+                || (b.LastRevision == store.LastRevision && b.OperationRevision == store.OperationRevision
+                    && b.PolicyRevision == store.PolicyRevision))
             && (take.Operation is null || take.Lock != 0 || !setup.Rules.TakeNeedsSilence || b.BeatRevision == store.BeatRevision)
             && (take.Lock == 0 || take.Lock == store.Lock);
         if (!asRead || !store.Leases.ContainsKey(take.Lease))
@@ -102,7 +106,8 @@ internal sealed class Lease(ProtocolSetup setup)
         n.Take = null;
         if (take.Stage == TakeStage.Done)
         {
-            (n.Lease, n.Term, n.RenewedAt, n.WrittenAt, n.Lost, n.Guarded) = (take.Lease, take.Term, take.GrantedAt, take.WrittenAt, false, take.Guarded);
+            (n.Lease, n.Term, n.RenewedAt, n.WrittenAt, n.Lost, n.Guarded) =
+                (take.Lease, take.Term, take.GrantedAt, take.WrittenAt, false, take.Guarded);
             n.Doing = AgentActivity.Taken;
             if (!take.Guarded)
             {
@@ -155,5 +160,6 @@ internal sealed class Lease(ProtocolSetup setup)
     }
 
     /// <summary>The agent forgets its hold.</summary>
-    public static void Leave(ProtocolNode n) => (n.Lease, n.Term, n.WrittenAt, n.Lost, n.Renewal, n.Guarded) = (0, 0, 0, false, RenewalStage.None, true);
+    public static void Leave(ProtocolNode n) =>
+        (n.Lease, n.Term, n.WrittenAt, n.Lost, n.Renewal, n.Guarded) = (0, 0, 0, false, RenewalStage.None, true);
 }

@@ -83,7 +83,9 @@ internal sealed class ServerMoves(ProtocolSetup setup) : IProtocolMoves
         }
     }
 
-    /// <summary>The commit whose client is told next, and whether it has waited for standbys; null when there is none that may be told yet.</summary>
+    /// <summary>
+    /// The commit whose client is told next, and whether it has waited for standbys; null when there is none that may be told yet.
+    /// </summary>
     private (char Commit, bool Waited)? NextToAcknowledge(ProtocolState s, ProtocolNode n)
     {
         for (var at = 0; at < n.Log.Length; at++)
@@ -94,7 +96,8 @@ internal sealed class ServerMoves(ProtocolSetup setup) : IProtocolMoves
             }
 
             var inUse = Servers.ListsInUse(n).Where(list => IsPromised(s, n, list)).ToArray();
-            return inUse.Any(list => list.Count > 0 && Servers.Counting(s, n, list).Count(m => m.Log.Length > at) >= list.Count) ? (n.Log[at], true)
+            return inUse.Any(list => list.Count > 0 && Servers.Counting(s, n, list).Count(m => m.Log.Length > at) >= list.Count)
+                ? (n.Log[at], true)
                 : inUse.Any(list => list.Count == 0) ? (n.Log[at], false)
                 : null;
         }
@@ -102,7 +105,9 @@ internal sealed class ServerMoves(ProtocolSetup setup) : IProtocolMoves
         return null;
     }
 
-    /// <summary>Between a person's change and the leader's next look nobody knows of the new list: a commit under that is not promised anything.</summary>
+    /// <summary>
+    /// Between a person's change and the leader's next look nobody knows of the new list: a commit under that is not promised anything.
+    /// </summary>
     private bool IsPromised(ProtocolState s, ProtocolNode n, SynchronousList list) =>
         setup.Mode != SynchronousMode.Manual || s.Store.Policy?.InForce.Any(list.Of(n.Name, n.Timeline).IsSameAs) == true;
 }

@@ -26,7 +26,8 @@ internal static class Servers
         n is { IsRunningStandby: true, ServerFrozen: false, Upstream: >= 0 and var at }
         && s.Nodes[at] is { Server: NodeState.Running, ServerFrozen: false } upstream && s.AreLinked(n.Index, at) && IsPrefix(n, upstream);
 
-    public static bool IsStreamingFrom(ProtocolState s, ProtocolNode n, ProtocolNode upstream) => n.Upstream == upstream.Index && n != upstream && IsStreaming(s, n);
+    public static bool IsStreamingFrom(ProtocolState s, ProtocolNode n, ProtocolNode upstream) =>
+        n.Upstream == upstream.Index && n != upstream && IsStreaming(s, n);
 
     /// <summary>Every list by which a commit may be acknowledged now.</summary>
     public static IEnumerable<SynchronousList> ListsInUse(ProtocolNode n) =>

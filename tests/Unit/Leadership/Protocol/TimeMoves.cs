@@ -13,7 +13,8 @@ internal sealed class TimeMoves(ProtocolSetup setup, Lease seat) : IProtocolMove
         var next = s.Store.Leases.Values
             .Concat(s.Nodes.Select(m => m.GuardAt))
             .Concat(s.Store.Leader is null ? [] : [s.Store.HeartbeatAt + setup.KillAfter, s.Store.HeartbeatAt + ProtocolClock.TimeToLive])
-            .Concat(s.Nodes.Where(m => m is { Lease: not 0, Lost: false }).SelectMany(m => new[] { m.RenewedAt + (ProtocolClock.TimeToLive / 3), m.RenewedAt + seat.Limit(m) }))
+            .Concat(s.Nodes.Where(m => m is { Lease: not 0, Lost: false })
+                .SelectMany(m => new[] { m.RenewedAt + (ProtocolClock.TimeToLive / 3), m.RenewedAt + seat.Limit(m) }))
             .Where(at => at > s.Now).Select(at => at - s.Now).DefaultIfEmpty().Min();
         if (next > 0)
         {

@@ -14,12 +14,14 @@ internal sealed class VoteMoves(ProtocolSetup setup, Lease seat, ListKeeper keep
             yield break;
         }
 
-        foreach (var m in s.Nodes.Where(m => n.Votes[m.Index] is null && s.Store.Read().IsOver(s.Now, setup.KillAfter) && m is { IsReady: true, Cut: false } && s.AreLinked(n.Index, m.Index)))
+        foreach (var m in s.Nodes.Where(m => n.Votes[m.Index] is null && s.Store.Read().IsOver(s.Now, setup.KillAfter)
+            && m is { IsReady: true, Cut: false } && s.AreLinked(n.Index, m.Index)))
         {
             yield return new Move(MoveKind.Vote, n.Index, m.Index);
         }
 
-        if (n.Doing == AgentActivity.Nothing && !n.Cut && n.Ballot.IsOver(s.Now, ProtocolClock.TimeToLive) && n.Votes.Any(v => v is not null))
+        if (n.Doing == AgentActivity.Nothing && !n.Cut && n.Ballot.IsOver(s.Now, ProtocolClock.TimeToLive)
+            && n.Votes.Any(v => v is not null))
         {
             yield return new Move(MoveKind.Decide, n.Index);
         }
@@ -49,11 +51,16 @@ internal sealed class VoteMoves(ProtocolSetup setup, Lease seat, ListKeeper keep
     {
         var ballot = n.Ballot!;
         var verdict = setup.Elect(new ElectionSituation(
-            [.. n.Votes.Select((v, m) => new ElectionNode(ProtocolModel.Name(m), "", 0, v, "silence", null, s.Nodes[m].Unwell ? false : null))], ballot.Last, ballot.Policy, 100)
+            [
+                .. n.Votes.Select(
+                    (v, m) => new ElectionNode(ProtocolModel.Name(m), "", 0, v, "silence", null, s.Nodes[m].Unwell ? false : null))
+            ],
+            ballot.Last, ballot.Policy, 100)
         {
             Mode = setup.Mode,
         });
-        var voters = n.Votes.Select((v, m) => (Vote: v, Name: ProtocolModel.Name(m))).Where(v => v.Vote?.Role == NodeRole.Standby).Select(v => v.Name).ToArray();
+        var voters = n.Votes.Select((v, m) => (Vote: v, Name: ProtocolModel.Name(m))).Where(v => v.Vote?.Role == NodeRole.Standby)
+            .Select(v => v.Name).ToArray();
         (n.Ballot, n.Votes) = (null, []);
         if (verdict.Winner != n.Name || n is not { IsRunningStandby: true, ServerFrozen: false })
         {
@@ -66,9 +73,11 @@ internal sealed class VoteMoves(ProtocolSetup setup, Lease seat, ListKeeper keep
         }
         else
         {
-            var decided = new OperationDecision((++s.Serial).ToString(CultureInfo.InvariantCulture), DecisionState.Promoted, ballot.Last!.Node, n.Name, n.Timeline + 1);
+            var decided = new OperationDecision(
+                (++s.Serial).ToString(CultureInfo.InvariantCulture), DecisionState.Promoted, ballot.Last!.Node, n.Name, n.Timeline + 1);
             seat.BeginTake(
-                s, n, NodeAction.Elect, ballot, decided.Timeline, decided, keeper.Prepare(n, ballot, decided.Timeline, node => voters.Contains(node, StringComparer.Ordinal)),
+                s, n, NodeAction.Elect, ballot, decided.Timeline, decided,
+                keeper.Prepare(n, ballot, decided.Timeline, node => voters.Contains(node, StringComparer.Ordinal)),
                 verdict.Vouched);
         }
     }
