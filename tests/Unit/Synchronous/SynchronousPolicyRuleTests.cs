@@ -249,7 +249,7 @@ public sealed class SynchronousPolicyRuleTests
         };
 
         var list = SynchronousStandbyLoop.Inherited(
-            SynchronousList.Parse(present), config, config.Nodes[1], _ => true, new("pg01", 1, 1, ["pg02"]));
+            SynchronousList.Parse(present), config, config.Nodes[1], _ => false, new("pg01", 1, 1, ["pg02"]));
 
         Assert.Equal(own, list is null ? null : Plain(list));
     }

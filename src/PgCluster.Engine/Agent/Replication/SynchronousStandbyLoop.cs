@@ -119,9 +119,12 @@ internal sealed partial class SynchronousStandbyLoop(
         var isTooShort = present.Of(self.Name, 0).Members([.. config.Nodes.Select(n => n.Name)]).Count < present.Count;
         return config.Synchronous.Mode != SynchronousMode.Manual ? null
             : isTooShort && others.Length >= present.Count ? new(SynchronousMethod.Any, present.Count, others)
-            : present.Count == 0 && recorded is { Count: > 0 and var count } && others.Count(isThere) >= count
+            : present.Count == 0 && recorded is { Count: > 0 and var count } && others.Count(IsExpected) >= count
                 ? new(SynchronousMethod.Any, count, others)
             : null;
+
+        // An inherited list must not make commits wait for the lost leader. A standby that has only missed the vote is waited for.
+        bool IsExpected(string node) => node != recorded!.Primary || isThere(node);
     }
 
     /// <summary>
