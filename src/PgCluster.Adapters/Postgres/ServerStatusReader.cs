@@ -101,6 +101,7 @@ internal sealed class ServerStatusReader(
                 Data = DataDirectoryState.Cluster,
                 Role = server.RoleOnDisk(),
                 Deposed = server.IsDeposed(),
+                HalfRewound = server.Rewinding().Phase != RewindPhase.None,
                 Restoring = server.IsRestoring(),
                 Timeline = server.RoleOnDisk() == NodeRole.Primary
                     ? OwnWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)

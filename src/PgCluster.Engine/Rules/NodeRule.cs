@@ -240,7 +240,7 @@ internal static class NodeRule
     /// A standby may serve reads while etcd is unreachable. A primary starts only when etcd says that it still is the one.
     /// </summary>
     public static bool StartsWithoutStore(PostgresStatus? server, ClusterIdentity? cluster) =>
-        server is { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby, Restoring: false }
+        server is { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby, Restoring: false, HalfRewound: false }
         && cluster?.IsForeign(server.SystemIdentifier) != true;
 
     /// <summary>
@@ -350,5 +350,8 @@ internal static class NodeRule
     };
 
     private static NodeAction StandbyThatIsDown(NodeSituation s) =>
-        s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended) ? NodeAction.Start : NodeAction.None;
+        !(s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended)) ? NodeAction.None
+        : !s.Server.HalfRewound ? NodeAction.Start
+        : s.LeaderIsPrimary ? NodeAction.Rejoin
+        : NodeAction.None;
 }

@@ -52,6 +52,9 @@ internal sealed partial record PostgresStatus
     /// </summary>
     public bool Deposed { get; init; }
 
+    /// <summary>True for a stopped server whose rewind was interrupted. It cannot be started before another one has finished.</summary>
+    public bool HalfRewound { get; init; }
+
     /// <summary>Replay position of a standby.</summary>
     public Lsn? ReplayLsn { get; init; }
 
