@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using PgCluster.Tests.Simulation.Contracts;
+using PgCluster.Tests.Simulation.Faults;
 
 namespace PgCluster.Tests.Simulation;
 
@@ -10,6 +11,7 @@ internal static class Program
         Usage:
           run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
           trace SEED                   runs one seed and prints its trace
+          regressions                  runs the scenarios of Regression.cs with a few seeds each
           contract NAME                runs a contract against the simulated servers
         """;
 
@@ -25,6 +27,8 @@ internal static class Program
                 return Run(first, count, failures);
             case ("trace", [>= 0 and var seed]):
                 return PrintTrace(seed) ? 0 : 1;
+            case ("regressions", []):
+                return RunRegressions();
             case ("contract", [_]):
                 return RunContract(args[1]);
             default:
@@ -58,6 +62,24 @@ internal static class Program
         return failures == 0 ? 0 : 1;
     }
 
+    private static int RunRegressions()
+    {
+        var failures = 0;
+        foreach (var regression in Regression.All)
+        {
+            if (Enumerable.Range(1, 3).FirstOrDefault(seed => RunResult.Of(seed, traces: false, regression).Failure is not null) is > 0
+                and var failed)
+            {
+                failures++;
+                PrintTrace(failed, regression);
+                Console.WriteLine($"{regression.Fault.Name} failed");
+            }
+        }
+
+        Console.WriteLine($"{Regression.All.Count} scenarios, {failures} failed");
+        return failures == 0 ? 0 : 1;
+    }
+
     private static int RunContract(string name)
     {
         for (var seed = 1; seed <= 20; seed++)
@@ -74,9 +96,9 @@ internal static class Program
         return 0;
     }
 
-    private static bool PrintTrace(long seed)
+    private static bool PrintTrace(long seed, Regression? regression = null)
     {
-        var result = RunResult.Of(seed, traces: true);
+        var result = RunResult.Of(seed, traces: true, regression);
         Console.WriteLine(string.Join('\n', result.Trace));
         Console.WriteLine($"seed {seed}, fingerprint {result.Fingerprint:x16}: {result.Failure ?? "passed"}");
         return result.Failure is null;

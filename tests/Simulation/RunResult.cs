@@ -1,3 +1,5 @@
+using PgCluster.Tests.Simulation.Faults;
+
 namespace PgCluster.Tests.Simulation;
 
 /// <summary>What one seed has come to.</summary>
@@ -5,10 +7,10 @@ namespace PgCluster.Tests.Simulation;
 /// <param name="Trace">Empty unless a trace was asked for.</param>
 internal sealed record RunResult(Scenario Scenario, string? Failure, TimeSpan Length, ulong Fingerprint, IReadOnlyList<string> Trace)
 {
-    public static RunResult Of(long seed, bool traces)
+    public static RunResult Of(long seed, bool traces, Regression? regression = null)
     {
         var world = new World(seed, traces);
-        var scenario = new Scenario(world);
+        var scenario = new Scenario(world, regression);
         world.Scheduler.Run(scenario.RunAsync);
         var failure = Timer.ActiveCount > 0 ? "a timer runs on the system clock: take it from TimeProvider" : world.Scheduler.Failure;
         return new(scenario, failure, world.Now, world.Scheduler.Fingerprint, world.Trace?.Lines ?? []);

@@ -1,6 +1,3 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Faults;
 using PgCluster.Tests.Simulation.Postgres;
@@ -13,57 +10,56 @@ namespace PgCluster.Tests.Simulation;
 /// </summary>
 internal sealed class Scenario
 {
-    // Room for a crash recovery of 70 s that is given up twice, and for the lease of an operator's lock.
-    private static readonly TimeSpan RecoveryBound = TimeSpan.FromMinutes(6);
-
     private readonly World _world;
     private readonly SimulatedCluster _cluster;
     private readonly Snapshots _snapshots;
     private readonly List<Fault> _faults;
-    private bool _hasDestroyedState;
+    private readonly Liveness _liveness;
+    private readonly Regression? _regression;
     private bool _isDrill;
 
-    public Scenario(World world)
+    /// <param name="regression">A fixed setup and fault instead of random ones; the seed then decides only the timing.</param>
+    public Scenario(World world, Regression? regression)
     {
-        (_world, _cluster) = (world, new(world, ClusterSetup.Choose(world.Dice)));
-        _snapshots = new(_cluster);
+        (_world, _cluster, _regression) = (world, new(world, regression?.Setup ?? ClusterSetup.Choose(world.Dice)), regression);
+        (_snapshots, _liveness) = (new(_cluster), new(_cluster));
         _faults = [.. Catalogue.Where(f => f.Applies(_cluster.Setup))];
         _cluster.Ledger.PrimaryOpened += OnPrimaryOpened;
     }
 
-    public static IReadOnlyList<Fault> Catalogue { get; } =
-        [.. HostFaults.All, .. NetworkFaults.All, .. ServerFaults.All, .. StorageFaults.All, .. OperatorActions.All];
+    private static IReadOnlyList<Fault> Catalogue { get; } =
+        [.. HostFaults.All, .. NetworkFaults.All, .. ServerFaults.All, .. StorageFaults.All, .. OperatorActions.All, .. FaultSequences.All];
 
     /// <summary>The names of the faults that have occurred.</summary>
     public List<string> Occurred { get; } = [];
 
-    /// <summary>
-    /// True when the run has ended in a state that the product reports as needing an operator, after a loss of stored state.
-    /// </summary>
-    public bool NeedsOperator { get; private set; }
+    public bool NeedsOperator => _liveness.NeedsOperator;
 
     public int Commits => _cluster.Ledger.Commits;
 
     private Dice Dice => _world.Dice;
 
-    /// <summary>True when a failover leaves a primary and as many standbys as its commits wait for.</summary>
-    private bool CanSpareNode => _cluster.Config is { Failover.Mode: FailoverMode.Automatic } config
-        && config.Nodes.Count(n => !n.NoFailover || config.Synchronous.Mode == SynchronousMode.Manual) - 2 >= config.Synchronous.Standbys;
-
     public async Task RunAsync()
     {
         _world.Trace?.Write("setup", _cluster.Setup.ToString());
         _cluster.Boot();
-        await RecoverAsync();
+        await _liveness.VerifyAsync();
 
         // The leader puts a standby on its list when that has streamed for five seconds.
         await _world.Outside.After(Seconds(9));
         _world.Outside.Serve(_snapshots.RunAsync);
+        if (_regression is not null)
+        {
+            await CauseAsync(_regression.Fault, _cluster.Primary, async () => await _world.Outside.After(Seconds(45)));
+            await _liveness.VerifyAsync();
+            return;
+        }
+
         for (var episodes = Dice.Pick(1, 1, 2); episodes > 0 && !NeedsOperator; episodes--)
         {
             _isDrill = Dice.Chance(0.25);
             await (_isDrill ? DrillAsync() : StormAsync());
-            await RecoverAsync();
+            await _liveness.VerifyAsync();
         }
     }
 
@@ -76,7 +72,7 @@ internal sealed class Scenario
         {
             var aim = await NextMomentAsync(isFirst: running.Count == 0);
             var victim = Dice.Chance(0.3) ? null : _cluster.Nodes.FirstOrDefault(n => n.Host == aim) ?? _cluster.Primary;
-            kinds.RemoveAll(f => f.DestroysState && _hasDestroyedState);
+            kinds.RemoveAll(f => f.DestroysState && _liveness.HasLostState);
             if (kinds.Count > 0)
             {
                 var length = Dice.Chance(0.3) ? Dice.Spread(Ms(100), Seconds(8)) : Dice.Between(Seconds(8), Seconds(30));
@@ -85,7 +81,7 @@ internal sealed class Scenario
         }
 
         var all = Task.WhenAll(running);
-        if (!await _world.UntilAsync(() => all.IsCompleted, RecoveryBound * 10))
+        if (!await _world.UntilAsync(() => all.IsCompleted, Liveness.Bound * 10))
         {
             _world.Fail("an operation has not ended");
         }
@@ -114,8 +110,10 @@ internal sealed class Scenario
 
     private async Task DrillAsync()
     {
+        // While a client that has died still holds the cluster's lock, a primary that is merely cut off is not replaced.
+        await _world.UntilAsync(() => _cluster.Etcd.List($"{_cluster.Config.Etcd.PrimaryKey}/").Count == 0, Liveness.Bound);
         await _world.Outside.After(Dice.Between(Seconds(10), Seconds(12)));
-        var fault = Dice.Pick([.. _faults.Where(f => !(f.DestroysState && _hasDestroyedState))]);
+        var fault = Dice.Pick([.. _faults.Where(f => !(f.DestroysState && _liveness.HasLostState))]);
         var victim = Dice.Chance(0.75) ? _cluster.Primary! : Dice.Pick(_cluster.Nodes);
 
         // With an operator's own FIRST list, PostgreSQL waits for a lost standby until wal_sender_timeout.
@@ -128,7 +126,7 @@ internal sealed class Scenario
             var began = _world.Now;
             await _world.Outside.After(Ms(100));
             var since = _world.Now;
-            if (bound is not null && CanSpareNode && !await _world.UntilAsync(() => IsServed(since), bound.Value))
+            if (bound is not null && _cluster.Setup.CanSpareNode && !await _world.UntilAsync(() => IsServed(since), bound.Value))
             {
                 _world.Fail($"downtime: no commit within {bound.Value.TotalSeconds} s of {fault.Name}, the only fault");
             }
@@ -143,63 +141,24 @@ internal sealed class Scenario
     private async Task CauseAsync(Fault fault, Node? victim, Func<Task> hold)
     {
         victim ??= Dice.Pick(_cluster.Nodes);
-        _hasDestroyedState |= fault.DestroysState;
+        _liveness.HasLostState |= fault.DestroysState;
         Occurred.Add(fault.Name);
         _world.Trace?.Write("FAULT", $"{fault.Name} begins ({victim.Name}{(_isDrill ? ", alone" : "")})");
         await fault.RunAsync(new(_cluster, victim, _snapshots, _isDrill, hold));
         _world.Trace?.Write("FAULT", $"{fault.Name} has ended ({victim.Name})");
     }
 
-    /// <summary>A standby that has no list of its own inherits one, but only while enough standbys are there to wait for.</summary>
+    /// <summary>A standby that has no list of its own inherits one, unless too few nodes would be left to wait for.</summary>
     private void OnPrimaryOpened(Server primary)
     {
         if (_cluster.Setup.ListOnPrimaryOnly && primary.Postmaster!.Configuration.SynchronousStandbyNames == "")
         {
-            if (_cluster.Ledger.IsStrict && _isDrill && CanSpareNode && !_hasDestroyedState && Occurred[^1] != "power-cut"
-                && !_cluster.Config.Nodes.Any(n => n.NoFailover))
+            if (_cluster.Ledger.IsStrict && _cluster.Setup.CanSpareNode && !_cluster.Config.Nodes.Any(n => n.NoFailover))
             {
                 _world.Fail($"commits of {primary.Name} wait for no standby, although those of the old primary did");
             }
 
             _cluster.Ledger.IsStrict = false;
-        }
-    }
-
-    /// <summary>The liveness property.</summary>
-    private async Task RecoverAsync()
-    {
-        var since = _world.Now;
-        while (!await _world.UntilAsync(() => _cluster.FindDamage(since) is null, Seconds(60)))
-        {
-            NeedsOperator = _hasDestroyedState && _world.Now - since > RecoveryBound / 4 && HasAskedForOperator();
-            if (NeedsOperator)
-            {
-                return;
-            }
-
-            if (_world.Now - since >= RecoveryBound)
-            {
-                _world.Fail($"no recovery: {RecoveryBound.TotalMinutes} minutes after the last fault, {_cluster.FindDamage(since)}");
-            }
-
-            await FailOverByHandAsync();
-        }
-
-        _world.Trace?.Write("scenario", "the cluster is healthy");
-    }
-
-    private bool HasAskedForOperator() => _cluster.Config.Failover.Mode == FailoverMode.Manual
-        || _cluster.Etcd.List(StoreKeys.History)
-            .Any(e => e.Value.Contains(nameof(OperationOutcome.NeedsOperator), StringComparison.Ordinal));
-
-    /// <summary>In failover.mode manual, the DBA replaces a last leader that has no primary's data directory to start from.</summary>
-    private async Task FailOverByHandAsync()
-    {
-        if (_cluster is { Config.Failover.Mode: FailoverMode.Manual, Primary: null, LastLeader.Node: var last }
-            && _cluster[last].Server.Disk.Files is null or { Signal: Signal.Standby })
-        {
-            var request = new FailoverRequest { Force = true, AllowDataLoss = !_cluster.Ledger.IsStrict };
-            await _cluster.Operator.RunAsync(scope => FailoverOperation.For(scope, request));
         }
     }
 }

@@ -12,6 +12,9 @@ public sealed class SeedTests
     public async Task More_fixed_seeds_pass() => Assert.StartsWith("500 seeds, 0 failed", await Simulator.RunAsync("run", "31", "500"));
 
     [Fact]
+    public async Task What_failed_once_passes() => Assert.EndsWith("scenarios, 0 failed", (await Simulator.RunAsync("regressions")).Trim());
+
+    [Fact]
     public async Task A_seed_replays_exactly()
     {
         var trace = await Simulator.RunAsync("trace", "7");

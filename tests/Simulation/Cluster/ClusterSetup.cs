@@ -11,26 +11,34 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     /// <summary>True when the product promises that an automatic failover loses no commit.</summary>
     public bool IsSynchronous => Config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection || ManualList != "";
 
+    /// <summary>True when an automatic failover leaves a primary and as many standbys as its commits wait for.</summary>
+    public bool CanSpareNode => Config.Failover.Mode == FailoverMode.Automatic
+        && Config.Nodes.Count(n => !n.NoFailover || Config.Synchronous.Mode == SynchronousMode.Manual) - 2 >= Config.Synchronous.Standbys;
+
+    /// <summary>Poolers are on the first two nodes.</summary>
+    public static ClusterSetup Of(int nodes, SynchronousConfig synchronous, string manualList = "", FailoverConfig? failover = null)
+    {
+        NodeConfig[] all = [.. Enumerable.Range(1, nodes).Select(n => NodeOf($"pg{n}"))];
+        var config = new ClusterConfig { Name = "simulated", Nodes = [.. all], Poolers = [.. all.Take(2).Select(PoolerOn)] };
+        return new(config with { Synchronous = synchronous, Failover = failover ?? new() }, manualList, false, 0);
+    }
+
     public static ClusterSetup Choose(Dice dice)
     {
         var count = dice.Pick(2, 3, 3, 3, 3, 3, 4, 4, 5);
         var standbys = count > 3 && dice.Chance(0.3) ? 2 : 1;
-        var barred = count > standbys + 1 && dice.Chance(0.15) ? count : 0;
-        NodeConfig[] nodes = [.. Enumerable.Range(1, count).Select(n => NodeOf($"pg{n}", dice.Between(0, 1), n == barred))];
+        var barred = count > standbys + 1 && dice.Chance(0.15) ? $"pg{count}" : null;
         var mode = dice.Pick(
             SynchronousMode.Availability, SynchronousMode.Availability, SynchronousMode.Protection, SynchronousMode.Manual,
             dice.Pick(SynchronousMode.Manual, SynchronousMode.Performance));
-        var config = new ClusterConfig
+        var method = dice.Chance(0.3) ? SynchronousMethod.First : SynchronousMethod.Any;
+        var list = mode != SynchronousMode.Manual || dice.Chance(0.15) ? ""
+            : dice.Pick($"ANY {standbys} ({{0}})", $"FIRST {standbys} ({{0}})", $"ANY {standbys} (*)");
+        var plain = Of(count, new() { Mode = mode, Standbys = standbys, Method = method }).Config;
+        var config = plain with
         {
-            Name = "simulated",
-            Nodes = [.. nodes],
-            Poolers =
-            [
-                .. dice.Shuffle(nodes).Take(2)
-                    .Select(n => new PoolerConfig { Name = n.Name, Host = n.Host, Node = n.Name, Keeper = n.Agent })
-            ],
-            Synchronous =
-                new() { Mode = mode, Standbys = standbys, Method = dice.Chance(0.3) ? SynchronousMethod.First : SynchronousMethod.Any },
+            Nodes = [.. plain.Nodes.Select(n => n with { Weight = dice.Between(0, 1), NoFailover = n.Name == barred })],
+            Poolers = [.. dice.Shuffle(plain.Nodes).Take(2).Select(PoolerOn)],
             Leader = new() { Failsafe = dice.Chance(0.25) },
             Failover = new()
             {
@@ -38,8 +46,6 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
                 PrimaryCrash = dice.Chance(0.8) ? CrashPolicy.Automatic : dice.Pick(CrashPolicy.Failover, CrashPolicy.Restart),
             },
         };
-        var list = mode != SynchronousMode.Manual || dice.Chance(0.15) ? ""
-            : dice.Pick($"ANY {standbys} ({{0}})", $"FIRST {standbys} ({{0}})", $"ANY {standbys} (*)");
         return new(config, list, list != "" && dice.Chance(0.15), dice.Chance(0.5) ? 0.02 : 0);
     }
 
@@ -64,13 +70,9 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         Drift > 0 ? "clocks drift" : "",
     ]).Where(part => part != ""));
 
-    private static NodeConfig NodeOf(string name, int weight, bool noFailover) => new()
-    {
-        Name = name,
-        Host = name,
-        Agent = new(name, NodeConfig.UsualAgentPort),
-        Http = new(name, NodeConfig.UsualHttpPort),
-        Weight = weight,
-        NoFailover = noFailover,
-    };
+    private static NodeConfig NodeOf(string name) =>
+        new() { Name = name, Host = name, Agent = new(name, NodeConfig.UsualAgentPort), Http = new(name, NodeConfig.UsualHttpPort) };
+
+    private static PoolerConfig PoolerOn(NodeConfig node) =>
+        new() { Name = node.Name, Host = node.Host, Node = node.Name, Keeper = node.Agent };
 }

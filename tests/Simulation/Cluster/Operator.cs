@@ -11,6 +11,9 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
 
     public Host Host => host;
 
+    /// <inheritdoc cref="RunAsync(Func{ClusterScope, ClusterOperation})"/>
+    public Task<OperationOutcome?> FailOverAsync(FailoverRequest request) => RunAsync(scope => FailoverOperation.For(scope, request));
+
     /// <summary>Null when the plan was refused or the client was killed.</summary>
     public Task<OperationOutcome?> RunAsync(Func<ClusterScope, ClusterOperation> create) =>
         RunAsync<OperationOutcome>(async (scope, client) =>

@@ -35,6 +35,15 @@ internal sealed record Scene(SimulatedCluster Cluster, Node Victim, Snapshots Sn
 
     public SimulatedProcess.Wait WaitAsync(TimeSpan least, TimeSpan most) => World.Outside.After(Dice.Spread(least, most));
 
+    /// <summary>Returns within a few milliseconds of the condition coming true, or after a minute.</summary>
+    public async Task UntilAsync(Func<bool> condition)
+    {
+        for (var end = World.Now + Seconds(60); !condition() && World.Now < end;)
+        {
+            await World.Outside.After(Ms(3));
+        }
+    }
+
     public async Task DuringAsync(Action begin, Action end)
     {
         begin();

@@ -1,3 +1,5 @@
+using PgCluster.Tests.Simulation.Cluster;
+
 namespace PgCluster.Tests.Simulation.Faults;
 
 internal static class NetworkFaults
@@ -17,6 +19,10 @@ internal static class NetworkFaults
             () => scene.Victim.Host.ExtraLatency = TimeSpan.Zero)),
         new("lost-answers", LoseAnswersAsync),
     ];
+
+    /// <summary>Cuts the links between one node and some others while the action runs.</summary>
+    public static Task WhileCutAsync(Scene scene, Node node, IEnumerable<Node> others, Func<Task> meanwhile) =>
+        CutOffAsync(scene with { Victim = node, HoldAsync = meanwhile }, [.. others.Select(n => n.Host)]);
 
     private static Host[] NodesAndAdmin(Scene scene) => [.. scene.Others.Select(n => n.Host), scene.Cluster.Operator.Host];
 

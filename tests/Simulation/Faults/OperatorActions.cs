@@ -12,7 +12,7 @@ internal static class OperatorActions
     public static IEnumerable<Fault> All =>
     [
         new("planned-failover", FailOverAsync) { Outage = Seconds(3) },
-        new("forced-failover", scene => RunFailoverAsync(scene, new() { Force = true })) { Applies = IsAutomatic },
+        new("forced-failover", scene => scene.Cluster.Operator.FailOverAsync(new() { Force = true })) { Applies = IsAutomatic },
         new("client-killed", KillClientAsync),
         new("rolling-restart", scene => scene.Cluster.Operator.RunAsync(scope => new RestartOperation(scope, new()))),
         new("new-primary-lost", LoseNewPrimaryAsync) { Outage = Seconds(45) },
@@ -23,15 +23,12 @@ internal static class OperatorActions
 
     private static bool IsAutomatic(ClusterSetup setup) => setup.Config.Failover.Mode == FailoverMode.Automatic;
 
-    private static Task<OperationOutcome?> RunFailoverAsync(Scene scene, FailoverRequest request) =>
-        scene.Cluster.Operator.RunAsync(scope => FailoverOperation.For(scope, request));
-
     private static async Task FailOverAsync(Scene scene)
     {
         var errors = scene.Cluster.Poolers.Sum(p => p.Errors);
         var target = scene.Victim == scene.Cluster.Primary ? null : scene.Victim.Name;
         var losses = scene.Cluster.Ledger.Losses;
-        var outcome = await RunFailoverAsync(scene, new() { Target = target });
+        var outcome = await scene.Cluster.Operator.FailOverAsync(new() { Target = target });
         (errors, losses) = (scene.Cluster.Poolers.Sum(p => p.Errors) - errors, scene.Cluster.Ledger.Losses - losses);
         if (scene.IsAlone && (outcome is not (null or OperationOutcome.Succeeded) || errors + losses > 0))
         {
@@ -41,16 +38,16 @@ internal static class OperatorActions
 
     private static async Task KillClientAsync(Scene scene)
     {
-        var failover = RunFailoverAsync(scene, new());
+        var failover = scene.Cluster.Operator.FailOverAsync(new());
         await scene.WaitAsync(Ms(50), Seconds(1.5));
         scene.World.Trace?.Write("admin client", "killed");
         scene.Cluster.Operator.KillClients();
         await failover;
     }
 
-    private static async Task LoseNewPrimaryAsync(Scene scene)
+    public static async Task LoseNewPrimaryAsync(Scene scene)
     {
-        var (old, failover) = (scene.Cluster.Primary, RunFailoverAsync(scene, new()));
+        var (old, failover) = (scene.Cluster.Primary, scene.Cluster.Operator.FailOverAsync(new()));
         while (!failover.IsCompleted && (scene.Cluster.Primary ?? old) == old)
         {
             await scene.WaitAsync(Ms(1), Ms(50));

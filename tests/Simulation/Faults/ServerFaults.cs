@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
 
 namespace PgCluster.Tests.Simulation.Faults;
@@ -10,12 +11,8 @@ internal static class ServerFaults
     [
         new("postmaster-killed", scene => CrashAsync(scene, TimeSpan.Zero, Kill)) { Outage = Seconds(7) },
         new("backend-killed", scene => CrashAsync(scene, TimeSpan.Zero, KillBackend)) { Outage = Seconds(7) },
-        new(
-            "slow-recovery",
-            scene => CrashAsync(scene, scene.Dice.Between(Seconds(35), Seconds(70)), scene.Dice.Pick<Action<Server>>(Kill, KillBackend)))
-        {
-            Outage = Seconds(40),
-        },
+        new("slow-recovery", RecoverSlowlyAsync) { Outage = Seconds(7), Applies = FailsOverAtOnce },
+        new("slow-recovery", RecoverSlowlyAsync) { Outage = Seconds(40), Applies = setup => !FailsOverAtOnce(setup) },
         new(
             "server-hangs",
             scene => scene.Victim.Server.Postmaster?.Process is { } p ? scene.DuringAsync(p.Freeze, p.Thaw) : Task.CompletedTask)
@@ -36,12 +33,13 @@ internal static class ServerFaults
         new("replay-paused", scene => scene.Victim.Server.Postmaster is { Phase: Phase.Standby } standby
             ? scene.DuringAsync(() => standby.Receiver.Pause(true), () => standby.Receiver.Pause(false))
             : Task.CompletedTask),
-        new("crash-with-local-commits", CrashWithLocalCommitsAsync)
-        {
-            OnlyAlone = true,
-            Applies = setup => setup.Config.Failover.PrimaryCrash != CrashPolicy.Failover,
-        },
     ];
+
+    private static bool FailsOverAtOnce(ClusterSetup setup) =>
+        setup is { IsSynchronous: true, ListOnPrimaryOnly: false, Config.Failover.PrimaryCrash: not CrashPolicy.Restart };
+
+    private static Task RecoverSlowlyAsync(Scene scene) =>
+        CrashAsync(scene, scene.Dice.Between(Seconds(35), Seconds(70)), scene.Dice.Pick<Action<Server>>(Kill, KillBackend));
 
     private static void Kill(Server server) => server.Kill("by the fault");
 
@@ -62,18 +60,4 @@ internal static class ServerFaults
             scene.Victim.Server.HasConfigurationError = false;
             scene.Victim.Server.Postmaster?.Reload();
         });
-
-    /// <summary>With synchronous_commit = local the standbys lack commits, so the primary must be restarted in place.</summary>
-    private static async Task CrashWithLocalCommitsAsync(Scene scene)
-    {
-        var server = scene.Cluster.Primary!.Server;
-        server.CommitsWait = false;
-        await scene.WaitAsync(Seconds(3), Seconds(5));
-        server.Postmaster?.Commit(_ => scene.World.Outside.Post(() =>
-        {
-            Kill(server);
-            server.CommitsWait = true;
-        }));
-        await scene.WaitAsync(Seconds(3), Seconds(5));
-    }
 }

@@ -9,13 +9,15 @@ internal sealed class Disk(World world)
     /// <summary>Null while the directory is empty.</summary>
     public DataFiles? Files { get; set; }
 
+    public bool IsHung => _hangs > 0;
+
     /// <summary>The longest time that a flush takes.</summary>
     public TimeSpan Latency { get; set; } = Ms(2);
 
     /// <summary>Runs <paramref name="done"/> when the disk takes the write, unless the writer has died before.</summary>
     public void Write(SimulatedProcess writer, Action done)
     {
-        if (_hangs > 0)
+        if (IsHung)
         {
             _waiting.Add((writer, done));
         }

@@ -34,7 +34,10 @@ internal sealed class ReplicationLink(Postmaster sender, Postmaster receiver, Se
         void Schedule() => own.Later(own.Server.ReplicationTimeout / 4, () =>
         {
             var connects = own.Server.World.Network.Connects(own.Server.Host, other.Server.Host);
-            silentChecks = connects && other.Process.IsRunning ? 0 : silentChecks + 1;
+
+            // A WAL receiver that waits for its disk sends no replies.
+            var isStuck = other.Phase == Phase.Standby && other.Server.Disk.IsHung;
+            silentChecks = connects && other.Process.IsRunning && !isStuck ? 0 : silentChecks + 1;
             if (silentChecks > 4 || (connects && !other.Process.IsAlive))
             {
                 close();

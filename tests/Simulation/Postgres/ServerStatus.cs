@@ -58,6 +58,7 @@ internal static class ServerStatus
             PostmasterPid = postmaster?.Pid ?? 0,
             ShuttingDown = postmaster?.Phase == Phase.Stopping,
             Deposed = files.Signal == Signal.Deposed,
+            HalfRewound = files.IsHalfRewound,
             Restoring = files.Signal == Signal.Recovery,
             Timeline = isPrimary ? files.Wal.Timeline : files.Checkpoint.Timeline,
             Lsn = files.Checkpoint.Start,

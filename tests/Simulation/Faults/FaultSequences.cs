@@ -1,0 +1,90 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Tests.Simulation.Cluster;
+
+namespace PgCluster.Tests.Simulation.Faults;
+
+/// <summary>Combinations for which the manual promises a recovery while the last fault lasts. A storm checks only the time after.</summary>
+internal static class FaultSequences
+{
+    public static IEnumerable<Fault> All =>
+    [
+        new("second-failure", LoseSecondPrimaryAsync) { OnlyAlone = true, Outage = Seconds(45), Applies = FailsOver },
+        new("lost-while-candidates-lag", LoseWhileCandidatesLagAsync) { OnlyAlone = true, Outage = Seconds(20), Applies = FailsOver },
+        new("lost-while-replay-is-paused", LoseWhileReplayIsPausedAsync) { OnlyAlone = true, Outage = Seconds(20), Applies = FailsOver },
+        new("crash-with-local-commits", CrashWithLocalCommitsAsync)
+        {
+            OnlyAlone = true,
+            Applies = setup => setup.Config.Failover.PrimaryCrash != CrashPolicy.Failover,
+        },
+        new("hang-and-forced-failover", ForceAwayFromHungAsync)
+        {
+            OnlyAlone = true,
+            Applies = setup => setup is { IsSynchronous: true, Config.Failover.Mode: FailoverMode.Manual }
+                && !setup.Config.Nodes.Any(n => n.NoFailover),
+        },
+    ];
+
+    private static bool FailsOver(ClusterSetup setup) =>
+        setup
+            is { IsSynchronous: true, ListOnPrimaryOnly: false, CanSpareNode: true, Config.Failover.PrimaryCrash: not CrashPolicy.Restart };
+
+    /// <summary>The primary crashes, and its successor's host is lost before the first has rejoined.</summary>
+    private static async Task LoseSecondPrimaryAsync(Scene scene)
+    {
+        var first = scene.Cluster.Primary!;
+        first.Server.Kill("by the fault");
+        await scene.UntilAsync(() => scene.Cluster.Primary is not null);
+        await scene.WaitAsync(Ms(1), Ms(300));
+        await HostFaults.WhileOffAsync(scene.Cluster.Primary ?? first, scene.HoldAsync);
+    }
+
+    /// <summary>Only the standbys that may not lead have the last WAL.</summary>
+    private static async Task LoseWhileCandidatesLagAsync(Scene scene)
+    {
+        var primary = scene.Cluster.Primary!;
+        var candidates = scene.Cluster.Nodes.Where(n => n != primary && !scene.Cluster.Config.Node(n.Name).NoFailover);
+        await NetworkFaults.WhileCutAsync(scene, primary, candidates, async () =>
+        {
+            await scene.WaitAsync(Ms(500), Ms(900));
+            await HostFaults.WhileOffAsync(primary, scene.HoldAsync);
+        });
+    }
+
+    private static async Task LoseWhileReplayIsPausedAsync(Scene scene)
+    {
+        var primary = scene.Cluster.Primary!;
+        var receivers = scene.Cluster.Nodes.Where(n => n != primary).Select(n => n.Server.Postmaster!.Receiver).ToList();
+        receivers.ForEach(receiver => receiver.Pause(true));
+        await HostFaults.WhileOffAsync(primary, scene.HoldAsync);
+        receivers.ForEach(receiver => receiver.Pause(false));
+    }
+
+    /// <summary>With synchronous_commit = local the standbys lack commits, so the primary must be restarted in place.</summary>
+    private static async Task CrashWithLocalCommitsAsync(Scene scene)
+    {
+        var primary = scene.Cluster.Primary!;
+        primary.Server.CommitsWait = false;
+        await scene.WaitAsync(Seconds(3), Seconds(5));
+        await NetworkFaults.WhileCutAsync(scene, primary, scene.Cluster.Nodes.Where(n => n != primary), async () =>
+        {
+            await scene.WaitAsync(Ms(500), Ms(900));
+            primary.Server.Kill("by the fault");
+            primary.Server.CommitsWait = true;
+            await scene.WaitAsync(Seconds(1), Seconds(2));
+        });
+    }
+
+    private static async Task ForceAwayFromHungAsync(Scene scene)
+    {
+        var hung = scene.Cluster.Primary!.Server.Postmaster!.Process;
+        hung.Freeze();
+        await scene.WaitAsync(Seconds(3), Seconds(20));
+        await scene.Cluster.Operator.FailOverAsync(new() { Force = true });
+        if (scene.Cluster.Primary is null)
+        {
+            scene.World.Fail("a forced failover has not replaced a primary that hangs");
+        }
+
+        hung.Thaw();
+    }
+}

@@ -1,0 +1,139 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Postgres;
+
+namespace PgCluster.Tests.Simulation.Faults;
+
+/// <summary>
+/// What a failing seed did, written out. The seed itself does something else as soon as the agent or the simulator changes. The victim
+/// of each is the first primary, pg1.
+/// </summary>
+internal sealed record Regression(ClusterSetup Setup, Fault Fault)
+{
+    private static readonly SynchronousConfig Availability = new() { Mode = SynchronousMode.Availability };
+    private static readonly ClusterSetup Pair = ClusterSetup.Of(2, new(), "ANY 1 ({0})");
+    private static readonly ClusterSetup Three = ClusterSetup.Of(3, Availability);
+
+    public static IReadOnlyList<Regression> All { get; } =
+    [
+        new(ClusterSetup.Of(2, Availability), new("two-promotions-at-one-position", OperatorActions.LoseNewPrimaryAsync)),
+        new(Pair, new("only-candidate-crashes-before-its-promotion", CrashBeforePromotionAsync)),
+        new(
+            ClusterSetup.Of(3, Availability, failover: new() { Mode = FailoverMode.Manual }),
+            new("target-crashes-before-its-promotion", CrashTargetAsync)),
+        new(Three, new("old-primary-started-during-an-operation", StartDuringOperationAsync)),
+        new(Three, new("agent-restarted-during-a-shutdown", RestartDuringShutdownAsync)),
+        new(Three, new("standby-with-half-a-rewind", InterruptRewindAsync)),
+        new(Three, new("first-base-backup-does-not-start", FailFirstStartAsync)),
+        new(Pair, new("base-backup-brings-the-primary's-list", PromoteCopyAsync)),
+        new(Pair, new("no-standby-is-left", LoseLastStandbyAsync) { DestroysState = true }),
+        new(Three, new("standby-has-other-wal-on-the-same-timeline", DivergeAsync) { DestroysState = true }),
+        new(Three, new("stale-primary-after-a-restore-of-etcd", RestoreBeforeFailoverAsync)),
+        new(
+            ClusterSetup.Of(
+                3, Availability with { Method = SynchronousMethod.First }, failover: new() { PrimaryCrash = CrashPolicy.Failover }),
+            new("stale-list-after-a-restore-of-etcd", RestoreBeforeListChangeAsync)),
+    ];
+
+    private static async Task CrashBeforePromotionAsync(Scene scene)
+    {
+        var winner = scene.Cluster["pg2"].Server;
+        scene.Victim.Server.Kill("by the fault");
+        await scene.UntilAsync(() => scene.Cluster.LastLeader?.Node == winner.Name);
+        winner.RecoveryTime = Seconds(20);
+        winner.Kill("by the fault");
+    }
+
+    private static async Task CrashTargetAsync(Scene scene)
+    {
+        var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
+        await scene.UntilAsync(() => scene.Cluster.LastLeader?.Node == "pg2");
+        scene.Cluster["pg2"].Server.Kill("by the fault");
+        await failover;
+    }
+
+    private static async Task StartDuringOperationAsync(Scene scene)
+    {
+        var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
+        await scene.UntilAsync(() => scene.Cluster.LastLeader?.Node == "pg2");
+        scene.Cluster.Operator.KillClients();
+        await failover;
+        await scene.UntilAsync(() => scene.Victim.Server.Postmaster is null);
+        scene.Victim.Server.Spawn();
+    }
+
+    private static async Task RestartDuringShutdownAsync(Scene scene)
+    {
+        scene.Victim.Server.Disk.Hang();
+        scene.Victim.Server.Postmaster!.Shutdown();
+        scene.Victim.Agent!.Process.Kill();
+        scene.Victim.StartAgent();
+        await scene.WaitAsync(Seconds(2), Seconds(3));
+        scene.Victim.Server.Disk.Continue();
+    }
+
+    private static Task InterruptRewindAsync(Scene scene) => WhileOffAsync(scene, "pg2", server => server.Files.IsHalfRewound = true);
+
+    private static Task DivergeAsync(Scene scene) => WhileOffAsync(scene, "pg2", server => server.Files.Wal = server.Files.Wal.AddCommit());
+
+    private static async Task FailFirstStartAsync(Scene scene)
+    {
+        await WhileOffAsync(scene, "pg1", server => (server.Disk.Files, server.HasConfigurationError) = (null, true));
+        await scene.HoldAsync();
+        scene.Victim.Server.HasConfigurationError = false;
+    }
+
+    private static async Task PromoteCopyAsync(Scene scene)
+    {
+        await WhileOffAsync(scene, "pg2", server => server.Disk.Files = null);
+        await scene.HoldAsync();
+        await scene.Cluster.Operator.FailOverAsync(new());
+    }
+
+    private static async Task LoseLastStandbyAsync(Scene scene)
+    {
+        scene.Victim.Server.Kill("by the fault");
+        await scene.UntilAsync(() => scene.Cluster.Primary is not null);
+        await WhileOffAsync(scene, "pg2", server => server.Disk.Files = null);
+    }
+
+    /// <summary>etcd forgets a failover, and the old primary reaches no other node.</summary>
+    private static Task RestoreBeforeFailoverAsync(Scene scene) =>
+        NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, async () =>
+        {
+            var restore = scene.Cluster.Etcd.TakeSnapshot();
+            scene.Victim.Server.Kill("by the fault");
+            await scene.WaitAsync(Seconds(10), Seconds(15));
+            await RestoreAsync(scene, restore);
+            await scene.HoldAsync();
+        });
+
+    /// <summary>etcd forgets that commits have stopped waiting for pg2, which alone is left to vote.</summary>
+    private static Task RestoreBeforeListChangeAsync(Scene scene)
+    {
+        var restore = scene.Cluster.Etcd.TakeSnapshot();
+        return NetworkFaults.WhileCutAsync(scene, scene.Victim, [scene.Cluster["pg2"]], async () =>
+        {
+            await scene.WaitAsync(Seconds(20), Seconds(25));
+            await HostFaults.WhileOffAsync(scene.Cluster["pg3"], async () =>
+            {
+                await RestoreAsync(scene, restore);
+                await scene.HoldAsync();
+            });
+        });
+    }
+
+    private static async Task RestoreAsync(Scene scene, Action restore)
+    {
+        scene.Cluster.Etcd.Process.Kill();
+        await scene.WaitAsync(Seconds(12), Seconds(15));
+        restore();
+    }
+
+    private static Task WhileOffAsync(Scene scene, string node, Action<Server> change) =>
+        HostFaults.WhileOffAsync(scene.Cluster[node], async () =>
+        {
+            change(scene.Cluster[node].Server);
+            await scene.WaitAsync(Seconds(3), Seconds(5));
+        });
+}
