@@ -9,6 +9,7 @@ internal sealed class NodeRound(
 {
     // standby.signal is written once for each stop: an operator who removes it, to run pg_rewind by hand, is not overruled.
     private bool _isMarkedDeposed;
+    private bool _mayBeStopping;
     private volatile bool _hasActed;
 
     /// <summary>True once a round has decided and acted.</summary>
@@ -105,9 +106,12 @@ internal sealed class NodeRound(
         }
 
         // No operator stopped it while this agent ran: it may also come back later, when there is a primary to follow.
-        // The same holds for a shutdown that the previous agent has begun.
-        var isDown = node.FoundRunning == false && status.State is NodeState.Stopped or NodeState.Crashed;
-        if (starting && job is null && (isDown || status.ShuttingDown))
+        // The same holds for a shutdown that the previous agent may have ordered, which a server that hangs carries out much later.
+        var isDown = status.State is NodeState.Stopped or NodeState.Crashed;
+        var wasUnattended = _mayBeStopping || (starting && node.FoundRunning == false);
+        _mayBeStopping = (starting || _mayBeStopping)
+            && status is { ShuttingDown: true } or { State: NodeState.Unknown, PostmasterPid: > 0, RefusesAgent: false };
+        if (isDown && wasUnattended && job is null)
         {
             node.Intend(i => i.Stop());
         }
