@@ -27,6 +27,8 @@ internal static class EtcdArguments
             "--initial-cluster-state", "new",
             // Every beat of the leader is a revision: left alone, a playground would fill its store in two weeks.
             "--auto-compaction-retention", "1h",
+            // The default only since etcd 3.5. Without it, a member that returns from a partition forces an election.
+            "--pre-vote",
             "--logger", "zap",
             "--log-level", "warn",
             .. Certificates("--"),
