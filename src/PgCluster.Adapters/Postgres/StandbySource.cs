@@ -1,6 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
@@ -99,12 +100,14 @@ internal sealed class StandbySource(
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
             var hasOwn = (Directory.Exists(server.Options.DataDirectory) && NodeFiles.Find(server.Options.DataDirectory).Count > 0)
                 || await upstreamConfig.ReachAsync(upstream, () => obstacles.NeedsOwnConfigurationAsync(link, cancellationToken));
-            var listens = hasOwn ? null : await upstreamConfig.ReachAsync(upstream, () => link.ReadListenAddressesAsync(cancellationToken));
+            var theirs = hasOwn
+                ? default((string, string)?)
+                : await upstreamConfig.ReachAsync(upstream, () => link.ReadOwnSettingsAsync(cancellationToken));
             var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
             var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(progress, cancellationToken));
             settings.Edit_NeedsGate(
-                conf =>
-                    upstreamConfig.SetUpstream(conf, upstream, inForce) | (listens is not null && SetOwnAddress(conf, listens, upstream)),
+                conf => upstreamConfig.SetUpstream(conf, upstream, inForce)
+                    | (theirs is var (listens, list) && SetOwnAddress(conf, listens, upstream) | SetOwnList(conf, list, upstream)),
                 clone);
             DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
@@ -149,6 +152,13 @@ internal sealed class StandbySource(
         conf.Set("port", server.Options.Port.ToString(CultureInfo.InvariantCulture))
         | (ListenAddresses.ForCopy(listens, upstream.Host, server.Options.Host) is { } addresses
             && conf.Set("listen_addresses", addresses));
+
+    /// <summary>
+    /// With the upstream's list, this node would wait for one standby fewer after its promotion. A manager that keeps the list is left to.
+    /// </summary>
+    private bool SetOwnList(PostgresAutoConf conf, string list, UpstreamAddress upstream) => !server.Options.UpstreamElsewhere
+        && SynchronousList.Parse(list).ForCopy(server.Options.NodeName, upstream.Name) is { } own
+        && conf.Set("synchronous_standby_names", own.Text);
 
     private async Task RefuseRunning_NeedsGateAsync(string what, CancellationToken cancellationToken)
     {

@@ -100,13 +100,14 @@ internal sealed class UpstreamLink
         }
     }
 
-    /// <summary>listen_addresses of the upstream.</summary>
-    internal async Task<string> ReadListenAddressesAsync(CancellationToken cancellationToken)
+    /// <summary>The settings that are about the upstream itself, and so do not suit a copy of it.</summary>
+    internal async Task<(string ListenAddresses, string SynchronousStandbyNames)> ReadOwnSettingsAsync(CancellationToken cancellationToken)
     {
-        await using (var connection = await OpenAsync(cancellationToken))
-        {
-            return await PostgresConnection.ScalarAsync(connection, "SELECT current_setting('listen_addresses')", cancellationToken) ?? "";
-        }
+        await using var connection = await OpenAsync(cancellationToken);
+        return (await ReadAsync("listen_addresses"), await ReadAsync("synchronous_standby_names"));
+
+        async Task<string> ReadAsync(string name) =>
+            await PostgresConnection.ScalarAsync(connection, $"SELECT current_setting('{name}')", cancellationToken) ?? "";
     }
 
     /// <summary>True when its data directory has a postgresql.conf, which a base backup brings along.</summary>

@@ -51,7 +51,7 @@ public sealed class ServerProofTests : IAsyncDisposable
                 var link = new UpstreamLink(
                     options with { User = user, Password = "hush", Proof = ServerProof.Of(config) },
                     new UpstreamAddress("pg01", options.Host, options.Port), primaryConnectionInfo);
-                var refusal = await Record.ExceptionAsync(() => link.ReadListenAddressesAsync(Token));
+                var refusal = await Record.ExceptionAsync(() => link.ReadOwnSettingsAsync(Token));
                 Assert.True(refusal is null or NpgsqlException, refusal?.ToString());
                 users.AddRange(refusal is null ? [user] : []);
                 if (primaryConnectionInfo.Length == 0)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -31,17 +32,22 @@ public sealed class NodeJobTests(ClusterLab lab)
             Assert.Equal((Reason.PlanStale, job.Id), (other.Reason, (await JobOfAsync(node))?.Id));
 
             await Poll.UntilAsync("pg_basebackup runs", () => FindBaseBackup(node) is not null);
-            await lab.Cluster.CancelJobAsync(node, job.Id, "it@here", Token);
+            Assert.Contains(job.Id, await RunCommandAsync("nodes"), StringComparison.Ordinal);
+            Assert.StartsWith($"cancelled on {node}", await RunCommandAsync("node", "cancel", node, job.Id), StringComparison.Ordinal);
             var after = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == node);
             Assert.Null(after.Job);
             Assert.Null(FindBaseBackup(node));
-            Assert.Contains("cancelled: it@here", after.Evidence, StringComparison.Ordinal);
+            Assert.Contains("base backup was cancelled", after.Evidence, StringComparison.Ordinal);
         }
 
         // The agent itself waits for minutes after a cancellation.
         var repair = await lab.Cluster.PrepareAsync(new RepairRequest { Node = node, Actor = "it@here" }, Token);
         Assert.Equal(OperationOutcome.Succeeded, (await repair.RunAsync(null, Token)).Outcome);
         await lab.WaitUntilSoundAsync();
+
+        // The node had no configuration left, and has taken the primary's.
+        var list = SynchronousList.Parse((await lab.Peers.Node(node).GetStatusAsync(Token)).Postgres.SynchronousStandbyNames);
+        Assert.Equal((true, false), (list.Names(primary), list.Names(node)));
     }
 
     [Fact]
@@ -68,6 +74,14 @@ public sealed class NodeJobTests(ClusterLab lab)
         {
             backup.Value.Signal(UnixSignal.Continue);
         }
+    }
+
+    private async Task<string> RunCommandAsync(params string[] arguments)
+    {
+        using var command = lab.StartCommandLine(arguments);
+        var output = await command.StandardOutput.ReadToEndAsync(Token);
+        await command.WaitForExitAsync(Token);
+        return output;
     }
 
     /// <summary>A base backup begins with a checkpoint.</summary>

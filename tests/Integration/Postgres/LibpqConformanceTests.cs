@@ -164,7 +164,7 @@ public sealed class LibpqConformanceTests(LibpqLab lab) : IClassFixture<LibpqLab
             new UpstreamAddress("tls", "127.0.0.1", lab.Tls.Port),
             lab.Fill(settings, ""));
 
-        var refusal = await Record.ExceptionAsync(() => link.ReadListenAddressesAsync(Token));
+        var refusal = await Record.ExceptionAsync(() => link.ReadOwnSettingsAsync(Token));
 
         Assert.True(connects ? refusal is null : refusal is NpgsqlException, refusal?.ToString());
     }

@@ -255,6 +255,15 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Theory]
+    [InlineData("FIRST 1 (PG02, pg03)", "FIRST 1 (pg01, pg03)")]
+    [InlineData("ANY 1 (pg01, pg02, pg03)", null)]
+    [InlineData("ANY 1 (pg02, *)", null)]
+    [InlineData("ANY 1 (pg03)", null)]
+    [InlineData("", null)]
+    public void A_copy_of_a_primary_waits_for_that_primary_instead_of_itself(string theirs, string? own) =>
+        Assert.Equal(own, SynchronousList.Parse(theirs).ForCopy("pg02", "pg01") is { } list ? Plain(list) : null);
+
+    [Theory]
     [InlineData("ANY 2 (\"pg-02\", \"pg.03\")")]
     [InlineData("FIRST 1 (\"pg02\")")]
     [InlineData("")]

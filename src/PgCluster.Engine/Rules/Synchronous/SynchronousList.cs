@@ -43,6 +43,13 @@ internal sealed record SynchronousList(SynchronousMethod Method, int Count, IRea
     public bool IsSameAs(SynchronousList other) =>
         Count == other.Count && Method == other.Method && Standbys.SequenceEqual(other.Standbys, StringComparer.Ordinal);
 
+    /// <summary>
+    /// The list for a node that has copied its configuration from another: their names change places. Null when it fits as it is.
+    /// </summary>
+    public SynchronousList? ForCopy(string copy, string source) => Names(copy) && !Names(source) && !Names("*")
+        ? this with { Standbys = [.. Standbys.Select(name => name.Equals(copy, StringComparison.OrdinalIgnoreCase) ? source : name)] }
+        : null;
+
     /// <summary>True when this node is named.</summary>
     public bool Names(string node) => Standbys.Contains(node, StringComparer.OrdinalIgnoreCase);
 }
