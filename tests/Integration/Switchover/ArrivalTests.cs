@@ -221,7 +221,10 @@ public sealed class ArrivalTests(PublishingServers servers)
         Assert.Equal(CheckStatus.Passed, (await move.CheckAsync())["Definitions"].Status);
         await move.OnTargetAsync("DROP INDEX large");
         Assert.Equal(CheckStatus.Failed, (await move.CheckAsync())["Definitions"].Status);
-        (move.Options, move.ExpectedInDumps) = (move.Options with { Accept = [SwitchoverRisk.Definitions] }, "CREATE INDEX large");
+        move.Options = move.Options with { Accept = [SwitchoverRisk.Definitions] };
+
+        // The dumps are compared through a restored copy, which prints this check otherwise than the user's own statement does.
+        move.ExpectedInDumps = "CREATE INDEX large|CONSTRAINT customers_check";
 
         var report = await move.SucceedAsync();
 
