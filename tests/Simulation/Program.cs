@@ -10,7 +10,7 @@ internal static class Program
     private const string Usage = """
         Usage:
           run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
-          trace SEED                   runs one seed and prints its trace
+          trace SEED [SCENARIO]        runs one seed, or a scenario of Regression.cs with it, and prints the trace
           regressions                  runs the scenarios of Regression.cs with a few seeds each
           contract NAME                runs a contract against the simulated servers
         """;
@@ -27,6 +27,8 @@ internal static class Program
                 return Run(first, count, failures);
             case ("trace", [>= 0 and var seed]):
                 return PrintTrace(seed) ? 0 : 1;
+            case ("trace", [>= 0 and var seed, _]) when Regression.All.FirstOrDefault(r => r.Fault.Name == args[2]) is { } regression:
+                return PrintTrace(seed, regression) ? 0 : 1;
             case ("regressions", []):
                 return RunRegressions();
             case ("contract", [_]):

@@ -38,6 +38,12 @@ internal sealed class Liveness(SimulatedCluster cluster)
             await FailOverByHandAsync();
         }
 
+        // A slow recovery that has not taken place is no part of the next fault.
+        foreach (var node in cluster.Nodes)
+        {
+            node.Server.RecoveryTime = TimeSpan.Zero;
+        }
+
         World.Trace?.Write("scenario", "the cluster is healthy");
     }
 

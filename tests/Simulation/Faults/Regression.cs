@@ -23,9 +23,10 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             new("target-crashes-before-its-promotion", CrashTargetAsync)),
         new(Three, new("old-primary-started-during-an-operation", StartDuringOperationAsync)),
         new(Three, new("agent-restarted-during-a-shutdown", RestartDuringShutdownAsync)),
+        new(Three, new("agent-restarted-before-a-hung-server-stops", RestartDuringHangAsync)),
         new(Three, new("standby-with-half-a-rewind", InterruptRewindAsync)),
         new(Three, new("first-base-backup-does-not-start", FailFirstStartAsync)),
-        new(Pair, new("base-backup-brings-the-primary's-list", PromoteCopyAsync)),
+        new(Pair, new("standby-has-a-copy-of-the-list-of-its-primary", PromoteCopyAsync)),
         new(Pair, new("no-standby-is-left", LoseLastStandbyAsync) { DestroysState = true }),
         new(Three, new("standby-has-other-wal-on-the-same-timeline", DivergeAsync) { DestroysState = true }),
         new(Three, new("stale-primary-after-a-restore-of-etcd", RestoreBeforeFailoverAsync)),
@@ -62,14 +63,20 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         scene.Victim.Server.Spawn();
     }
 
-    private static async Task RestartDuringShutdownAsync(Scene scene)
+    private static Task RestartDuringShutdownAsync(Scene scene) =>
+        StopAndRestartAgentAsync(scene, scene.Victim.Server.Disk.Hang, scene.Victim.Server.Disk.Continue);
+
+    private static Task RestartDuringHangAsync(Scene scene) =>
+        StopAndRestartAgentAsync(scene, scene.Victim.Server.Postmaster!.Process.Freeze, scene.Victim.Server.Postmaster.Process.Thaw);
+
+    private static async Task StopAndRestartAgentAsync(Scene scene, Action delay, Action proceed)
     {
-        scene.Victim.Server.Disk.Hang();
+        delay();
         scene.Victim.Server.Postmaster!.Shutdown();
         scene.Victim.Agent!.Process.Kill();
         scene.Victim.StartAgent();
-        await scene.WaitAsync(Seconds(2), Seconds(3));
-        scene.Victim.Server.Disk.Continue();
+        await scene.WaitAsync(Seconds(6), Seconds(8));
+        proceed();
     }
 
     private static Task InterruptRewindAsync(Scene scene) => WhileOffAsync(scene, "pg2", server => server.Files.IsHalfRewound = true);
@@ -85,9 +92,10 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
 
     private static async Task PromoteCopyAsync(Scene scene)
     {
-        await WhileOffAsync(scene, "pg2", server => server.Disk.Files = null);
+        var list = scene.Victim.Server.Files.Configuration.SynchronousStandbyNames;
+        await WhileOffAsync(scene, "pg2", server => server.Files.Configuration = new(list, "pg1"));
         await scene.HoldAsync();
-        await scene.Cluster.Operator.FailOverAsync(new());
+        scene.Victim.Server.Kill("by the fault");
     }
 
     private static async Task LoseLastStandbyAsync(Scene scene)
@@ -97,16 +105,20 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         await WhileOffAsync(scene, "pg2", server => server.Disk.Files = null);
     }
 
-    /// <summary>etcd forgets a failover, and the old primary reaches no other node.</summary>
-    private static Task RestoreBeforeFailoverAsync(Scene scene) =>
-        NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, async () =>
+    /// <summary>etcd forgets a failover, and only the old primary is left to notice.</summary>
+    private static Task RestoreBeforeFailoverAsync(Scene scene)
+    {
+        var restore = scene.Cluster.Etcd.TakeSnapshot();
+        return NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, async () =>
         {
-            var restore = scene.Cluster.Etcd.TakeSnapshot();
             scene.Victim.Server.Kill("by the fault");
             await scene.WaitAsync(Seconds(10), Seconds(15));
+            var off = Task.WhenAll(
+                scene.Others.Select(node => HostFaults.WhileOffAsync(node, async () => await scene.World.Outside.After(Seconds(90)))));
             await RestoreAsync(scene, restore);
-            await scene.HoldAsync();
+            await off;
         });
+    }
 
     /// <summary>etcd forgets that commits have stopped waiting for pg2, which alone is left to vote.</summary>
     private static Task RestoreBeforeListChangeAsync(Scene scene)

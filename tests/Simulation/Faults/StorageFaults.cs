@@ -13,6 +13,8 @@ internal static class StorageFaults
         new("disk-restored", scene => ReplaceDiskAsync(scene, scene.Snapshots.PickDisk(scene.Victim))) { DestroysState = true },
         new("disk-lost", scene => ReplaceDiskAsync(scene, null)) { DestroysState = true },
         new("old-disk-started-at-boot", StartOldDiskAsync) { DestroysState = true, OnlyAlone = true },
+        new("write-cache-lost", LoseWriteCacheAsync) { DestroysState = true, OnlyAlone = true },
+        new("etcd-restored-after-a-change", RestoreAfterChangeAsync) { DestroysState = true, OnlyAlone = true },
     ];
 
     private static Task LoseQuorumAsync(Scene scene)
@@ -57,6 +59,62 @@ internal static class StorageFaults
         }
 
         scene.Cluster.Ledger.Intruder = null;
+    }
+
+    /// <summary>
+    /// The primary reboots without the WAL that is newer than its record, which one standby has. If that standby is away meanwhile, the
+    /// primary cannot know: the commits are then missing, but must stay on the standby.
+    /// </summary>
+    private static async Task LoseWriteCacheAsync(Scene scene)
+    {
+        var (cluster, primary) = (scene.Cluster, scene.Cluster.Primary!);
+        var (keeper, isAway) = (scene.Dice.Pick([.. cluster.Nodes.Where(n => n != primary)]), scene.Dice.Chance(0.5));
+        var keeperIsBack = Task.CompletedTask;
+        await NetworkFaults.WhileCutAsync(scene, primary, cluster.Nodes.Where(n => n != primary && n != keeper), async () =>
+        {
+            for (var commits = 0; commits < 300; commits++)
+            {
+                primary.Server.Postmaster!.Commit(_ => { });
+            }
+
+            await scene.WaitAsync(Ms(20), Ms(50));
+            var reboot = HostFaults.WhileOffAsync(primary, LoseAsync);
+            keeperIsBack = isAway ? HostFaults.WhileOffAsync(keeper, () => scene.UntilAsync(() => cluster.Primary is not null)) : reboot;
+            await reboot;
+        });
+        await keeperIsBack;
+
+        async Task LoseAsync()
+        {
+            await scene.WaitAsync(Seconds(1), Seconds(2));
+            var recorded = cluster.LastLeader!.Flushed!.Value;
+            primary.Server.Files.Wal = primary.Server.Files.Wal.UpTo(recorded);
+            if (isAway)
+            {
+                cluster.Ledger.Forgive(recorded);
+            }
+        }
+    }
+
+    /// <summary>etcd forgets a failover, or that a standby has fallen behind. A node may be away when etcd returns.</summary>
+    private static async Task RestoreAfterChangeAsync(Scene scene)
+    {
+        var (cluster, restore) = (scene.Cluster, scene.Cluster.Etcd.TakeSnapshot());
+        var behind = scene.Dice.Pick([.. cluster.Nodes.Where(n => n != cluster.Primary)]);
+        if (scene.Dice.Chance(0.6))
+        {
+            await cluster.Operator.FailOverAsync(new());
+            behind = scene.Dice.Pick([.. cluster.Nodes.Where(n => n != cluster.Primary)]);
+        }
+
+        await NetworkFaults.WhileCutAsync(scene, behind, cluster.Nodes.Where(n => n != behind), async () =>
+        {
+            await scene.WaitAsync(Seconds(2), Seconds(25));
+            cluster.Etcd.Process.Kill();
+            await scene.WaitAsync(Seconds(10), Seconds(15));
+            restore();
+            await scene.HoldAsync();
+        });
     }
 
     private static Task ReplaceDiskAsync(Scene scene, DataFiles? files)

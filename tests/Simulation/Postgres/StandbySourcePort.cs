@@ -1,4 +1,5 @@
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Postgres;
@@ -113,6 +114,11 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
 
         var (old, copy) = (Server.Disk.Files, source.Files);
         var configuration = (old ?? copy).Configuration;
+        if (old is null && SynchronousList.Parse(configuration.SynchronousStandbyNames).ForCopy(Server.Name, source.Name) is { } own)
+        {
+            configuration = configuration with { SynchronousStandbyNames = own.Text };
+        }
+
         Server.Disk.Files = new()
         {
             Wal = copy.Wal,
