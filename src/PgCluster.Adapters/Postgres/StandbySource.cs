@@ -154,7 +154,7 @@ internal sealed class StandbySource(
             && conf.Set("listen_addresses", addresses));
 
     /// <summary>
-    /// With the upstream's list, this node would wait for one standby fewer after its promotion. A manager that keeps the list is left to.
+    /// With the upstream's list, this node would wait for one standby fewer after its promotion. An external manager sets its own.
     /// </summary>
     private bool SetOwnList(PostgresAutoConf conf, string list, UpstreamAddress upstream) => !server.Options.UpstreamElsewhere
         && SynchronousList.Parse(list).ForCopy(server.Options.NodeName, upstream.Name) is { } own
