@@ -77,7 +77,7 @@ internal sealed class NodeRound(
     }
 
     /// <summary>
-    /// Right after the leader has left, decides by the last probe and writes no report: clients wait, and the vote probes anew.
+    /// Right after the leader has left, decides by the last probe and writes no report: clients wait, and the vote probes again.
     /// </summary>
     private async Task<bool> TryElectAsync(NodeJob? job, CancellationToken cancellationToken)
     {
