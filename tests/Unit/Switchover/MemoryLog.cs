@@ -4,12 +4,11 @@ using PgCluster.Switchover;
 namespace PgCluster.Tests.Unit.Switchover;
 
 /// <summary>The log in memory, with a line that can be cut.</summary>
-internal sealed class MemoryLog : ISwitchoverLog, ISwitchoverControl
+internal sealed class MemoryLog : ISwitchoverControl
 {
     private readonly Lock _sync = new();
     private readonly List<SwitchoverMessage> _messages = [];
     private TaskCompletionSource _more = New();
-    private long _readTo;
 
     public bool IsCut { get; set; }
 
@@ -26,10 +25,8 @@ internal sealed class MemoryLog : ISwitchoverLog, ISwitchoverControl
         }
     }
 
-    public Task<long> GetLastPositionAsync(CancellationToken cancellationToken) => Task.FromResult((long)Messages.Count);
-
-    public Task<long> GetLastResetAsync(CancellationToken cancellationToken) =>
-        Task.FromResult(Messages.LastOrDefault(message => message.Type == SwitchoverMessageType.Reset)?.Position ?? 0);
+    /// <summary>Each participant needs a connection of its own, which remembers how far that participant has read.</summary>
+    public ISwitchoverLog Connect() => new Connection(this);
 
     public Task AppendAsync(SwitchoverMessage message, CancellationToken cancellationToken)
     {
@@ -44,27 +41,6 @@ internal sealed class MemoryLog : ISwitchoverLog, ISwitchoverControl
         return Task.CompletedTask;
     }
 
-    public Task<IReadOnlyList<SwitchoverMessage>> ReadAsync(long after, CancellationToken cancellationToken)
-    {
-        lock (_sync)
-        {
-            ThrowIfCut();
-            _readTo = after;
-            return Task.FromResult<IReadOnlyList<SwitchoverMessage>>([.. _messages.Skip((int)after)]);
-        }
-    }
-
-    public Task WaitAsync(CancellationToken cancellationToken)
-    {
-        lock (_sync)
-        {
-            ThrowIfCut();
-
-            // What was appended since the read is not waited for.
-            return _messages.Count > _readTo ? Task.CompletedTask : _more.Task.WaitAsync(cancellationToken);
-        }
-    }
-
     public Task<SwitchoverPointer> ReadPointerAsync(CancellationToken cancellationToken) => Task.FromResult(Pointer);
 
     public Task EndRunAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -76,6 +52,37 @@ internal sealed class MemoryLog : ISwitchoverLog, ISwitchoverControl
         if (IsCut)
         {
             throw new PgClusterException(Reason.PostgresUnavailable, "cut");
+        }
+    }
+
+    private sealed class Connection(MemoryLog log) : ISwitchoverLog
+    {
+        private long _readTo;
+
+        public Task<long> GetLastPositionAsync(CancellationToken cancellationToken) => Task.FromResult((long)log.Messages.Count);
+
+        public Task<long> GetLastResetAsync(CancellationToken cancellationToken) =>
+            Task.FromResult(log.Messages.LastOrDefault(message => message.Type == SwitchoverMessageType.Reset)?.Position ?? 0);
+
+        public Task AppendAsync(SwitchoverMessage message, CancellationToken cancellationToken) =>
+            log.AppendAsync(message, cancellationToken);
+
+        public Task<IReadOnlyList<SwitchoverMessage>> ReadAsync(long after, CancellationToken cancellationToken)
+        {
+            log.ThrowIfCut();
+            _readTo = after;
+            return Task.FromResult<IReadOnlyList<SwitchoverMessage>>([.. log.Messages.Skip((int)after)]);
+        }
+
+        public Task WaitAsync(CancellationToken cancellationToken)
+        {
+            lock (log._sync)
+            {
+                log.ThrowIfCut();
+
+                // What was appended since the read is not waited for.
+                return log._messages.Count > _readTo ? Task.CompletedTask : log._more.Task.WaitAsync(cancellationToken);
+            }
         }
     }
 }

@@ -17,7 +17,7 @@ public sealed class SwitchoverLeaderTests : IAsyncDisposable
 
     public SwitchoverLeaderTests() => _leader = new SwitchoverLeader(
         new() { Id = Guid.NewGuid(), CurrentDbId = Guid.NewGuid(), NextDbId = Guid.NewGuid(), Limits = Limits },
-        _log, _log, _time, NullLogger<SwitchoverNode>.Instance);
+        _log.Connect(), _log, _time, NullLogger<SwitchoverNode>.Instance);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

@@ -58,7 +58,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
         await ReachAsync(SwitchoverState.Done);
         await _leaderPart.Resumed.Task.WaitAsync(Budget, Token);
         await _otherPart.Resumed.Task.WaitAsync(Budget, Token);
-        Assert.Equal(SwitchoverState.Done, (await SwitchoverReplay.ReadAsync(_log, Token)).State);
+        Assert.Equal(SwitchoverState.Done, (await SwitchoverReplay.ReadAsync(_log.Connect(), Token)).State);
     }
 
     [Fact]
@@ -164,7 +164,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
 
     private SwitchoverNode Make(Guid id, IPausable application, ISwitchoverExecutor? executor) => new(
         new() { Id = id, CurrentDbId = Id(101), NextDbId = Id(102), Limits = Limits },
-        _log, _log, application, executor, _time, new RecordingLogger<SwitchoverNode>());
+        _log.Connect(), _log, application, executor, _time, new RecordingLogger<SwitchoverNode>());
 
     private async Task IdleAsync()
     {
