@@ -8,7 +8,12 @@ internal static class FaultSequences
 {
     public static IEnumerable<Fault> All =>
     [
-        new("second-failure", LoseSecondPrimaryAsync) { OnlyAlone = true, Outage = Seconds(45), Applies = FailsOver },
+        new("second-failure", LoseSecondPrimaryAsync)
+        {
+            OnlyAlone = true,
+            Outage = Seconds(45),
+            Applies = setup => FailsOver(setup) && setup.Config.Nodes.Count(n => !n.NoFailover) > 2,
+        },
         new("lost-while-candidates-lag", LoseWhileCandidatesLagAsync) { OnlyAlone = true, Outage = Seconds(20), Applies = FailsOver },
         new("lost-while-replay-is-paused", LoseWhileReplayIsPausedAsync) { OnlyAlone = true, Outage = Seconds(20), Applies = FailsOver },
         new("crash-with-local-commits", CrashWithLocalCommitsAsync)

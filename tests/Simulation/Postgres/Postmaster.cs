@@ -21,7 +21,7 @@ internal sealed class Postmaster
         (Server, Pid, Process, Configuration) = (server, pid, server.Host.Spawn("postgres"), server.Files.Configuration);
         (Senders, Receiver) = (new(this), new(this));
         Process.Exited.UnsafeRegister(_ => Disconnect(), null);
-        Process.Post(Ms(20), fails ? Process.Kill : Recover);
+        Later(Ms(20), fails ? Process.Kill : Recover);
     }
 
     public Server Server { get; }
