@@ -113,7 +113,8 @@ internal sealed class Scenario
         // While a client that has died still holds the cluster's lock, a primary that is merely cut off is not replaced.
         await _world.UntilAsync(() => _cluster.Etcd.List($"{_cluster.Config.Etcd.PrimaryKey}/").Count == 0, Liveness.Bound);
         await _world.Outside.After(Dice.Between(Seconds(10), Seconds(12)));
-        var fault = Dice.Pick([.. _faults.Where(f => !(f.DestroysState && _liveness.HasLostState))]);
+        var fault = Dice.Pick(
+            [.. _faults.Where(f => !(f.DestroysState && _liveness.HasLostState)).SelectMany(f => Enumerable.Repeat(f, f.Weight))]);
         var victim = Dice.Chance(0.75) ? _cluster.Primary! : Dice.Pick(_cluster.Nodes);
 
         // With an operator's own FIRST list, PostgreSQL waits for a lost standby until wal_sender_timeout.

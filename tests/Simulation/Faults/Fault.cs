@@ -19,6 +19,9 @@ internal sealed record Fault(string Name, Func<Scene, Task> RunAsync)
     /// <summary>True when its guarantee holds only without other faults.</summary>
     public bool OnlyAlone { get; init; }
 
+    /// <summary>How often a drill draws it. It is high for a fault that matters in few configurations.</summary>
+    public int Weight { get; init; } = 1;
+
     public Func<ClusterSetup, bool> Applies { get; init; } = _ => true;
 }
 

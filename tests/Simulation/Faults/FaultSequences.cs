@@ -12,9 +12,16 @@ internal static class FaultSequences
         {
             OnlyAlone = true,
             Outage = Seconds(45),
+            Weight = 4,
             Applies = setup => FailsOver(setup) && setup.Config.Nodes.Count(n => !n.NoFailover) > 2,
         },
-        new("lost-while-candidates-lag", LoseWhileCandidatesLagAsync) { OnlyAlone = true, Outage = Seconds(20), Applies = FailsOver },
+        new("lost-while-candidates-lag", LoseWhileCandidatesLagAsync)
+        {
+            OnlyAlone = true,
+            Outage = Seconds(20),
+            Weight = 20,
+            Applies = setup => FailsOver(setup) && setup.Config.Nodes.Any(n => n.NoFailover),
+        },
         new("lost-while-replay-is-paused", LoseWhileReplayIsPausedAsync) { OnlyAlone = true, Outage = Seconds(20), Applies = FailsOver },
         new("crash-with-local-commits", CrashWithLocalCommitsAsync)
         {
@@ -24,6 +31,7 @@ internal static class FaultSequences
         new("hang-and-forced-failover", ForceAwayFromHungAsync)
         {
             OnlyAlone = true,
+            Weight = 20,
             Applies = setup => setup is { IsSynchronous: true, Config.Failover.Mode: FailoverMode.Manual }
                 && !setup.Config.Nodes.Any(n => n.NoFailover),
         },

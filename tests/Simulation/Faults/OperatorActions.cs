@@ -79,13 +79,18 @@ internal static class OperatorActions
         await scene.HoldAsync();
     });
 
-    /// <summary>The steps of docs/failures.md. The server pauses at its target until the DBA ends the recovery.</summary>
+    /// <summary>The steps of docs/failures.md. The restore pauses at its target, and may outlast the suspension.</summary>
     private static Task RestoreByHandAsync(Scene scene) => WhileSuspendedAsync(scene, scene.Cluster.Primary!.Server, async server =>
     {
         var target = server.Files.Wal.Previous!.Previous!.Previous!;
         scene.Cluster.Ledger.Forgive(target.End);
         server.Disk.Files = server.Files with { Wal = target, Checkpoint = target.LastCheckpoint, Signal = Signal.Recovery };
         var restore = server.Spawn();
+        if (scene.Dice.Chance(0.5))
+        {
+            await ResumeAsync(scene);
+        }
+
         await scene.WaitAsync(Seconds(5), Seconds(30));
         if (restore is not { Process.IsAlive: true, Phase: Phase.Standby } || server.Files.Signal != Signal.Recovery)
         {
@@ -104,15 +109,16 @@ internal static class OperatorActions
     /// <summary>Suspends the cluster and stops a server, as the manual advises for work by hand.</summary>
     private static async Task WhileSuspendedAsync(Scene scene, Server server, Func<Server, Task> work)
     {
-        var admin = scene.Cluster.Operator;
-        await admin.RunAsync(async (scope, _) =>
+        await scene.Cluster.Operator.RunAsync(async (scope, _) =>
             await Suspension.BeginAsync(scope.Store, scope.Config, "dba", "work", Seconds(600), false, scope.Time, default) is not null);
         await scene.WaitAsync(Seconds(2), Seconds(4));
         server.Postmaster?.Shutdown();
         await scene.World.UntilAsync(() => server.Postmaster is null, Seconds(60));
         await scene.WaitAsync(Ms(10), Seconds(1));
         await work(server);
-        await admin.RunAsync(
-            async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
+        await ResumeAsync(scene);
     }
+
+    private static Task<bool?> ResumeAsync(Scene scene) => scene.Cluster.Operator.RunAsync(
+        async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
 }

@@ -14,7 +14,8 @@ internal static class StorageFaults
         new("disk-lost", scene => ReplaceDiskAsync(scene, null)) { DestroysState = true },
         new("old-disk-started-at-boot", StartOldDiskAsync) { DestroysState = true, OnlyAlone = true },
         new("write-cache-lost", LoseWriteCacheAsync) { DestroysState = true, OnlyAlone = true },
-        new("etcd-restored-after-a-change", RestoreAfterChangeAsync) { DestroysState = true, OnlyAlone = true },
+        new("old-standby-disk-and-primary-lost", RestoreStandbyAsync) { DestroysState = true, OnlyAlone = true },
+        new("etcd-restored-after-a-change", RestoreAfterChangeAsync) { DestroysState = true, OnlyAlone = true, Weight = 4 },
     ];
 
     private static Task LoseQuorumAsync(Scene scene)
@@ -96,6 +97,24 @@ internal static class StorageFaults
         }
     }
 
+    /// <summary>The only standby that has the last commits returns with an old disk while the primary is away.</summary>
+    private static async Task RestoreStandbyAsync(Scene scene)
+    {
+        var (cluster, primary) = (scene.Cluster, scene.Cluster.Primary!);
+        var keeper = scene.Dice.Pick([.. cluster.Nodes.Where(n => n != primary)]);
+        var old = keeper.Server.Files with { };
+        await NetworkFaults.WhileCutAsync(scene, primary, cluster.Nodes.Where(n => n != primary && n != keeper), async () =>
+        {
+            await scene.WaitAsync(Seconds(5), Seconds(7));
+            await Task.WhenAll(HostFaults.WhileOffAsync(primary, scene.HoldAsync), HostFaults.WhileOffAsync(keeper, async () =>
+            {
+                await scene.WaitAsync(Seconds(1), Seconds(2));
+                keeper.Server.Disk.Files = old;
+                cluster.Ledger.Forgive(cluster.LastLeader!.Replicated ?? Lsn.Zero);
+            }));
+        });
+    }
+
     /// <summary>etcd forgets a failover, or that a standby has fallen behind. A node may be away when etcd returns.</summary>
     private static async Task RestoreAfterChangeAsync(Scene scene)
     {
@@ -110,10 +129,11 @@ internal static class StorageFaults
         await NetworkFaults.WhileCutAsync(scene, behind, cluster.Nodes.Where(n => n != behind), async () =>
         {
             await scene.WaitAsync(Seconds(2), Seconds(25));
+            var primary = cluster.Primary;
             cluster.Etcd.Process.Kill();
             await scene.WaitAsync(Seconds(10), Seconds(15));
             restore();
-            await scene.HoldAsync();
+            await (primary is not null && scene.Dice.Chance(0.5) ? HostFaults.WhileOffAsync(primary, scene.HoldAsync) : scene.HoldAsync());
         });
     }
 
