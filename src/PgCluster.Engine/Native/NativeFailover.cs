@@ -151,7 +151,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
         if (Plan.Forced && !Request.AllowDataLoss
             && await new DataLossCheck(Store, Peers, Config, Time, Target.Name)
-                .FindRiskAsync(server, Plan.From, cancellationToken) is { } risk)
+                .FindRiskAsync(await target, Plan.From, cancellationToken) is { } risk)
         {
             throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {risk}") { Target = Target.Name };
         }

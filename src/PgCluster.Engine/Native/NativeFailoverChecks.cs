@@ -113,7 +113,9 @@ internal static class NativeFailoverChecks
     /// <summary>Whether the target has every commit that the primary <paramref name="old"/> acknowledged.</summary>
     private static PreflightCheck EveryCommit(ClusterView view, FailoverRequest request, string? old, string? target)
     {
-        var quorum = DataLossCheck.QuorumOf(view.Synchronous, view.LastLeader, old, [.. view.Nodes.Select(n => (n.Name, n.Postgres))]);
+        var quorum = DataLossCheck.QuorumOf(
+            view.Synchronous, view.LastLeader, old, [.. view.Nodes.Select(n => (n.Name, n.Postgres))],
+            view.Nodes.Any(n => n.RecordsAreOutdated));
         var proof = target is null ? null : quorum.Judge(target);
         if (proof is { IsComplete: true })
         {

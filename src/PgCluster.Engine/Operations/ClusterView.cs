@@ -92,6 +92,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>Why it must not lead as it is, as its agent says; null when it may.</summary>
     public string? CannotLead { get; init; }
 
+    /// <summary>True when its agent has seen etcd go back in time. See <see cref="Rules.CommitQuorum.RecordsAreOutdated"/>.</summary>
+    public bool RecordsAreOutdated { get; init; }
+
     /// <summary>What its agent reports about an external manager; null when it does not answer, or there is no such manager.</summary>
     public IManagerReport? Manager { get; init; }
 

@@ -56,6 +56,22 @@ internal sealed class PoolerGroup
         AtOnce.EachAsync(
             poolers, name => Keeper(name).PauseAsync(leaseId, holder, options.PauseTimeout, options.PauseExpiry, cancellationToken));
 
+    /// <summary>The same for a primary that is gone, whose transactions may never end. Returns the poolers that have not paused.</summary>
+    public Task<IReadOnlyList<string>> TryPauseAsync(
+        IReadOnlyCollection<string> poolers, string leaseId, string holder, FailoverConfig options, CancellationToken cancellationToken) =>
+        WhichAsync(poolers, async name =>
+        {
+            try
+            {
+                await PauseAsync([name], leaseId, holder, options, cancellationToken);
+                return false;
+            }
+            catch (PgClusterException e) when (e.Reason == Reason.PauseTimeout)
+            {
+                return true;
+            }
+        });
+
     /// <summary>Ends the pauses of that id, and says of how many poolers. A pause of somebody else stays.</summary>
     public async Task<string> ResumeAsync(IReadOnlyCollection<string> poolers, string leaseId, CancellationToken cancellationToken) =>
         Describe(poolers.Count, await WhichAsync(poolers, async name => !await ResumeAsync(name, leaseId, cancellationToken)));

@@ -28,14 +28,13 @@ internal static class FaultSequences
             OnlyAlone = true,
             Applies = setup => setup.Config.Failover.PrimaryCrash != CrashPolicy.Failover,
         },
-        new("hang-and-forced-failover", ForceAwayFromHungAsync)
-        {
-            OnlyAlone = true,
-            Weight = 20,
-            Applies = setup => setup is { IsSynchronous: true, Config.Failover.Mode: FailoverMode.Manual }
-                && !setup.Config.Nodes.Any(n => n.NoFailover),
-        },
+        new("hang-and-forced-failover", ForceAwayFromHungAsync) { OnlyAlone = true, Weight = 20, Applies = IsForcedByHand },
+        new("lost-and-forced-failover", ForceAwayFromLostAsync) { OnlyAlone = true, Weight = 10, Applies = IsForcedByHand },
     ];
+
+    private static bool IsForcedByHand(ClusterSetup setup) =>
+        setup is { IsSynchronous: true, Config.Failover.Mode: FailoverMode.Manual } && !setup.Config.Nodes.Any(n => n.NoFailover)
+        && setup.Config.Nodes.Count - 2 >= setup.Config.Synchronous.Standbys;
 
     private static bool FailsOver(ClusterSetup setup) =>
         setup
@@ -92,12 +91,23 @@ internal static class FaultSequences
         var hung = scene.Cluster.Primary!.Server.Postmaster!.Process;
         hung.Freeze();
         await scene.WaitAsync(Seconds(3), Seconds(20));
-        await scene.Cluster.Operator.FailOverAsync(new() { Force = true });
-        if (scene.Cluster.Primary is null)
-        {
-            scene.World.Fail("a forced failover has not replaced a primary that hangs");
-        }
-
+        await ForceAsync(scene);
         hung.Thaw();
+    }
+
+    public static Task ForceAwayFromLostAsync(Scene scene) => HostFaults.WhileOffAsync(scene.Cluster.Primary!, async () =>
+    {
+        await scene.WaitAsync(HostFaults.LeaseAndElection, Seconds(40));
+        await ForceAsync(scene);
+    });
+
+    private static async Task ForceAsync(Scene scene)
+    {
+        await scene.Cluster.Operator.FailOverAsync(new() { Force = true });
+        var since = scene.World.Now;
+        if (!await scene.World.UntilAsync(() => scene.Cluster.Poolers.Any(p => p.LastServed >= since), Seconds(10)))
+        {
+            scene.World.Fail("no commit passes a pooler after a forced failover");
+        }
     }
 }

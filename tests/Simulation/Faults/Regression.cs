@@ -21,6 +21,9 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(
             ClusterSetup.Of(3, Availability, failover: new() { Mode = FailoverMode.Manual }),
             new("target-crashes-before-its-promotion", CrashTargetAsync)),
+        new(
+            ClusterSetup.Of(3, Availability, failover: new() { Mode = FailoverMode.Manual }),
+            new("forced-failover-without-the-pooler-of-a-lost-host", FaultSequences.ForceAwayFromLostAsync)),
         new(Three, new("old-primary-started-during-an-operation", StartDuringOperationAsync)),
         new(Three, new("agent-restarted-during-a-shutdown", RestartDuringShutdownAsync)),
         new(Three, new("agent-restarted-before-a-hung-server-stops", RestartDuringHangAsync)),
@@ -131,6 +134,11 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             {
                 await RestoreAsync(scene, restore);
                 await scene.HoldAsync();
+                await HostFaults.WhileOffAsync(scene.Victim, async () =>
+                {
+                    await scene.WaitAsync(Seconds(12), Seconds(15));
+                    await scene.Cluster.Operator.FailOverAsync(new() { Force = true, Target = "pg2" });
+                });
             });
         });
     }

@@ -133,8 +133,14 @@ internal static class StorageFaults
             cluster.Etcd.Process.Kill();
             await scene.WaitAsync(Seconds(10), Seconds(15));
             restore();
-            await (primary is not null && scene.Dice.Chance(0.5) ? HostFaults.WhileOffAsync(primary, scene.HoldAsync) : scene.HoldAsync());
+            await (primary is not null && scene.Dice.Chance(0.5) ? HostFaults.WhileOffAsync(primary, ForceAsync) : scene.HoldAsync());
         });
+
+        async Task ForceAsync()
+        {
+            await scene.HoldAsync();
+            await cluster.Operator.FailOverAsync(new() { Force = true, Target = behind.Name });
+        }
     }
 
     private static Task ReplaceDiskAsync(Scene scene, DataFiles? files)

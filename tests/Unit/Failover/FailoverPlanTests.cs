@@ -238,6 +238,27 @@ public sealed class FailoverPlanTests
         Assert.Null(Assess(view, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal);
     }
 
+    [Theory]
+    [InlineData(PoolerState.Unreachable)]
+    [InlineData(PoolerState.Active)]
+    public void A_missing_proxy_does_not_prevent_a_forced_failover(PoolerState state)
+    {
+        var view = Pooler(PrimaryGone(), "app", p => p with { State = state });
+
+        Assert.Null(Assess(view with { Poolers = [.. view.Poolers.Select(p => p with { Proxy = null })] }, new() { Force = true }).Refusal);
+    }
+
+    [Fact]
+    public void After_a_restore_of_etcd_a_forced_failover_needs_every_node_or_AllowDataLoss()
+    {
+        var view = PrimaryGone();
+        var restored = view with { Nodes = [.. view.Nodes.Select(n => n with { RecordsAreOutdated = n.Name == "pg03" })] };
+
+        Assert.Null(Assess(view, new FailoverRequest { Force = true }).Refusal);
+        Assert.Equal(Reason.DataLossNotAllowed, Assess(restored, new FailoverRequest { Force = true }).Refusal?.Reason);
+        Assert.Null(Assess(restored, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal);
+    }
+
     [Fact]
     public void A_target_named_by_force_has_to_have_what_the_others_have()
     {
@@ -294,6 +315,7 @@ public sealed class FailoverPlanTests
         var off = With(
             Silent(Sound(), "pg03"), "pg03", n => n with { Suspended = "handed over by agent of pg03: its agent was asked to stop" });
         off = Pooler(off, "app", p => p with { Node = "pg03", State = PoolerState.Unreachable, Evidence = "refused" });
+        off = off with { Poolers = [.. off.Poolers.Select(p => p.Name == "app" ? p with { Proxy = null } : p)] };
 
         var (plan, refusal) = (Assess(off), Assess(off).Refusal);
 

@@ -24,8 +24,9 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
 
     /// <summary>The quorum rule for the loss of a primary. Without a record of the last leader, <paramref name="old"/> stands in.</summary>
     public static CommitQuorum QuorumOf(
-        SynchronousPolicyRecord? policy, LastLeader? last, string? old, IReadOnlyList<(string Name, PostgresStatus? Server)> nodes) =>
-        new(policy, last ?? (old is null ? null : new LastLeader(old, 0, "")), nodes);
+        SynchronousPolicyRecord? policy, LastLeader? last, string? old, IReadOnlyList<(string Name, PostgresStatus? Server)> nodes,
+        bool recordsAreOutdated) =>
+        new(policy, last ?? (old is null ? null : new LastLeader(old, 0, "")), nodes) { RecordsAreOutdated = recordsAreOutdated };
 
     /// <summary>The same by the target's own agent, which believes neither the caller's plan nor the caller's configuration.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NotPermitted"/>.</exception>
@@ -45,28 +46,29 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
         }
 
         var last = await store.GetLastLeaderAsync(cancellationToken);
-        var server = (await self.GetStatusAsync(cancellationToken)).Postgres;
-        if (await FindRiskAsync(server, last?.Node, cancellationToken) is { } risk)
+        if (await FindRiskAsync(await self.GetStatusAsync(cancellationToken), last?.Node, cancellationToken) is { } risk)
         {
             throw new PgClusterException(Reason.NotPermitted, $"{MayNot(names)} ({risk}): {Remedy}") { Target = target };
         }
     }
 
     /// <summary>Asks the other standbys. Why commits of <paramref name="old"/> may be lost; null when the target has them all.</summary>
-    internal async Task<string?> FindRiskAsync(PostgresStatus server, string? old, CancellationToken cancellationToken)
+    internal async Task<string?> FindRiskAsync(NodeReport ofTarget, string? old, CancellationToken cancellationToken)
     {
         var policy = await store.GetSynchronousAsync(cancellationToken);
         var last = await store.GetLastLeaderAsync(cancellationToken);
         using var budget = new TimeLimit(config.Failover.HealthCheckTimeout / 2, time, cancellationToken);
         var others = await Task.WhenAll(config.Nodes.Where(n => n.Name != target).Select(n => AskAsync(n.Name)));
         cancellationToken.ThrowIfCancellationRequested();
-        return QuorumOf(policy, last, old, [(target, server), .. others]).Judge(target).Risk;
+        (string Name, NodeReport? Report)[] nodes = [(target, ofTarget), .. others];
+        var isOutdated = nodes.Any(n => n.Report?.RecordsAreOutdated == true);
+        return QuorumOf(policy, last, old, [.. nodes.Select(n => (n.Name, n.Report?.Postgres))], isOutdated).Judge(target).Risk;
 
-        async Task<(string Name, PostgresStatus? Server)> AskAsync(string name)
+        async Task<(string Name, NodeReport? Report)> AskAsync(string name)
         {
             try
             {
-                return (name, (await peers.Node(name).GetStatusAsync(budget.Token)).Postgres);
+                return (name, await peers.Node(name).GetStatusAsync(budget.Token));
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

@@ -177,10 +177,12 @@ internal static class FailoverChecks
     internal static IEnumerable<PreflightCheck> Proxies(ClusterView view, bool forced, FailoverRequest request) =>
         PoolersInUse(view).Where(p => !p.Pooler.IsPgcm).SelectMany(p => p switch
         {
+            // Its host may be lost. The check PoolerAnswers decides whether the failover continues without it.
+            { Proxy: null, Pooler.State: PoolerState.Unreachable } => [],
             { Proxy: null } =>
             [
                 new PreflightCheck(
-                    "ProxyAlive", CheckStatus.Failed, $"no proxy tracks the primary for pooler {p.Name}",
+                    "ProxyAlive", forced ? CheckStatus.Warning : CheckStatus.Failed, $"no proxy tracks the primary for pooler {p.Name}",
                     $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)
             ],
             { Proxy: { } proxy } when (proxy.Mistake ?? proxy.Error) is { } why =>

@@ -24,6 +24,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private PoolerGroup? _poolers;
     private string[] _toLead = [];
     private string[] _toPause = [];
+    private IReadOnlyList<string> _notPaused = [];
     private long _pausedAt;
     private bool _areClientsElsewhere;
 
@@ -47,6 +48,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     protected override string Purpose => $"failover to {Plan.To}";
 
     protected override string? HeldLockKey => request.HeldLockKey;
+
+    private PoolerTarget Destination => new(new PrimaryAddress(Target.Host, Target.Port));
 
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck comes first");
 
@@ -183,8 +186,16 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     {
         _pausedAt = Time.GetTimestamp();
         _deadline!.CancelAfter(Options.PauseTimeout + Options.MigrateTimeout);
+        var pauses = string.Create(CultureInfo.InvariantCulture, $"poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most");
+        if (Plan.Forced)
+        {
+            _notPaused = await Poolers.TryPauseAsync(poolers, Plan.Id, Actor, Options, cancellationToken);
+            return $"{poolers.Length - _notPaused.Count} {pauses}"
+                + string.Concat(_notPaused.Select(name => $"; {name} is not paused, because transactions wait for {Plan.From}"));
+        }
+
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var terminate = request.BlockerPolicy == BlockerPolicy.Terminate && !Plan.Forced
+        var terminate = request.BlockerPolicy == BlockerPolicy.Terminate
             ? TerminateBlockersAsync(over.Token, cancellationToken)
             : Task.FromResult(0);
         try
@@ -197,10 +208,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         }
 
         var terminated = await terminate;
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at "
-                + $"most{(terminated > 0 ? $"; {terminated} sessions terminated" : "")}");
+        return $"{poolers.Length} {pauses}{(terminated > 0 ? $"; {terminated} sessions terminated" : "")}";
     }
 
     /// <summary>Terminates what is still open after half of the pause's time, and says how many sessions that were.</summary>
@@ -240,14 +248,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private async Task<string> LeadAsync(string[] poolers, bool isLast, CancellationToken cancellationToken)
     {
         var unseen = new ConcurrentBag<string>();
-        var target = new PoolerTarget(new PrimaryAddress(Target.Host, Target.Port));
         var began = Time.GetTimestamp();
         await AtOnce.EachAsync([.. poolers.Where(name => !_resumed.ContainsKey(name))], async name =>
         {
             var isLed = false;
             try
             {
-                if (!await Poolers.Keeper(name).ConfirmTargetAsync(target, cancellationToken))
+                if (!await Poolers.Keeper(name).ConfirmTargetAsync(Destination, cancellationToken))
                 {
                     unseen.Add(name);
                 }
@@ -287,7 +294,9 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private async Task<string> ServeAsync(string[] poolers, CancellationToken cancellationToken)
     {
         await LeadAsync(poolers, isLast: true, cancellationToken);
-        return SincePaused(PoolerGroup.Describe(poolers.Length, [.. poolers.Where(name => !_resumed[name])]));
+        var served = SincePaused(PoolerGroup.Describe(poolers.Length, [.. poolers.Where(name => !_resumed[name])]));
+        await AtOnce.EachAsync(_notPaused, name => Poolers.Keeper(name).DropStraysAsync(Destination, cancellationToken));
+        return served;
     }
 
     private string SincePaused(string what) =>
