@@ -115,28 +115,32 @@ internal static class StorageFaults
         });
     }
 
-    /// <summary>etcd forgets a failover, or that a standby has fallen behind. A node may be away when etcd returns.</summary>
+    /// <summary>etcd forgets a failover, or that a standby has fallen behind. Any other node may be away when etcd returns.</summary>
     private static async Task RestoreAfterChangeAsync(Scene scene)
     {
         var (cluster, restore) = (scene.Cluster, scene.Cluster.Etcd.TakeSnapshot());
-        var behind = scene.Dice.Pick([.. cluster.Nodes.Where(n => n != cluster.Primary)]);
         if (scene.Dice.Chance(0.6))
         {
             await cluster.Operator.FailOverAsync(new());
-            behind = scene.Dice.Pick([.. cluster.Nodes.Where(n => n != cluster.Primary)]);
         }
 
-        await NetworkFaults.WhileCutAsync(scene, behind, cluster.Nodes.Where(n => n != behind), async () =>
+        var primary = cluster.Primary!;
+        var behind = scene.Dice.Pick([.. cluster.Nodes.Where(n => n != primary)]);
+        await NetworkFaults.WhileCutAsync(scene, behind, [primary], async () =>
         {
-            await scene.WaitAsync(Seconds(2), Seconds(25));
-            var primary = cluster.Primary;
+            await scene.WaitAsync(Seconds(4), Seconds(25));
             cluster.Etcd.Process.Kill();
             await scene.WaitAsync(Seconds(10), Seconds(15));
             restore();
-            await (primary is not null && scene.Dice.Chance(0.5) ? HostFaults.WhileOffAsync(primary, ForceAsync) : scene.HoldAsync());
+            var held = ForceLaterAsync();
+            await Task.WhenAll(
+                [
+                    held,
+                    .. cluster.Nodes.Where(n => n != behind && scene.Dice.Chance(0.5)).Select(n => HostFaults.WhileOffAsync(n, () => held))
+                ]);
         });
 
-        async Task ForceAsync()
+        async Task ForceLaterAsync()
         {
             await scene.HoldAsync();
             await cluster.Operator.FailOverAsync(new() { Force = true, Target = behind.Name });
