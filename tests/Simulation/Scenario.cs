@@ -121,6 +121,9 @@ internal sealed class Scenario
         var bound = victim != _cluster.Primary && _cluster.Setup.ManualList.StartsWith("FIRST", StringComparison.Ordinal)
             ? fault.Outage + (victim.Server.ReplicationTimeout * 1.5)
             : fault.Outage;
+
+        // When commits wait for several standbys, they may need one that has not voted, is ahead of the winner and must be rewound.
+        bound += _cluster.Config.Synchronous.Standbys > 1 ? _cluster.Config.Failover.FollowTimeout / 2 : TimeSpan.Zero;
         var lengthOfFault = Dice.Between(Seconds(3), Seconds(40));
         await CauseAsync(fault, victim, async () =>
         {

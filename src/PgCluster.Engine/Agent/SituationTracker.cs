@@ -57,6 +57,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             LeaderStreams = report?.Postgres is { State: NodeState.Running or NodeState.NotStreaming, Restoring: false },
             LeaderSlots = report?.Postgres.Slots ?? [],
             LastLeader = state.LastLeader,
+            OwnPolicy = leader?.Node == node.Self.Name ? state.Synchronous : null,
             PublishedNode = PrimaryAddress.TryParse(state.Published?.Value, out var address)
                 ? node.Config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name
                 : null,

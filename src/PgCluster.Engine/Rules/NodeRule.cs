@@ -123,6 +123,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>Who led last; null when nobody ever did.</summary>
     public LastLeader? LastLeader { get; init; }
 
+    /// <summary>The synchronous policy on record while the leader key names this node; null otherwise.</summary>
+    public SynchronousPolicyRecord? OwnPolicy { get; init; }
+
     /// <summary>The node the published address belongs to; null when none is published or it belongs to none.</summary>
     public string? PublishedNode { get; init; }
 
@@ -334,11 +337,8 @@ internal static class NodeRule
 
     private static NodeAction RunningStandby(NodeSituation s) => s.Leader switch
     {
-        // The key proves an election only for a timeline that this server has yet to begin: etcd or the disk may have gone back.
         { } leader when leader.Node == s.Self =>
-            leader.Timeline > s.Server.Timeline && s.LastLeader?.Flushed is null ? NodeAction.FinishTakeover
-                : s.HoldsLease ? NodeAction.ReleaseLeadership
-                : NodeAction.None,
+            IsAsElected(s, leader) ? NodeAction.FinishTakeover : s.HoldsLease ? NodeAction.ReleaseLeadership : NodeAction.None,
         { } =>
             !s.LeaderStreams || s.OperationRuns ? NodeAction.None : s.Stranded && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.Follow,
         null => s.Mode == FailoverMode.Manual || s.Suspended || s.Promised || s.LastLeader is null || s.OperationFences ? NodeAction.None
@@ -348,6 +348,14 @@ internal static class NodeRule
             : s.AwaitsLastLeader ? NodeAction.None
             : NodeAction.Elect,
     };
+
+    /// <summary>
+    /// etcd or the disk may have gone back. The leader key proves an election only for a timeline that this server has yet to begin, and
+    /// only while the server has the WAL and the synchronous standbys with which it won.
+    /// </summary>
+    private static bool IsAsElected(NodeSituation s, LeaderRecord leader) =>
+        leader.Timeline > s.Server.Timeline && s.LastLeader?.Flushed is null && !(s.Server.Lsn < s.LastLeader?.Lsn)
+        && s.OwnPolicy?.AsksTheSameAs(SynchronousPolicyRecord.Parse(s.Self, leader.Timeline, s.Server.SynchronousStandbyNames)) != false;
 
     private static NodeAction StandbyThatIsDown(NodeSituation s) =>
         !(s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended)) ? NodeAction.None

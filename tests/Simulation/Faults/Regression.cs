@@ -24,6 +24,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(
             ClusterSetup.Of(3, Availability, failover: new() { Mode = FailoverMode.Manual }),
             new("forced-failover-without-the-pooler-of-a-lost-host", FaultSequences.ForceAwayFromLostAsync)),
+        new(Three, new("disk-of-the-target-goes-back-before-its-promotion", RestoreTargetAsync) { DestroysState = true }),
         new(Three, new("old-primary-started-during-an-operation", StartDuringOperationAsync)),
         new(Three, new("agent-restarted-during-a-shutdown", RestartDuringShutdownAsync)),
         new(Three, new("agent-restarted-before-a-hung-server-stops", RestartDuringHangAsync)),
@@ -53,6 +54,17 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
         await scene.UntilAsync(() => scene.Cluster.LastLeader?.Node == "pg2");
         scene.Cluster["pg2"].Server.Kill("by the fault");
+        await failover;
+    }
+
+    private static async Task RestoreTargetAsync(Scene scene)
+    {
+        var target = scene.Cluster["pg2"];
+        var old = target.Server.Files with { };
+        await scene.WaitAsync(Seconds(3), Seconds(5));
+        var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = target.Name });
+        await scene.UntilAsync(() => scene.Cluster.LastLeader?.Node == target.Name);
+        await WhileOffAsync(scene, target.Name, server => server.Disk.Files = old);
         await failover;
     }
 

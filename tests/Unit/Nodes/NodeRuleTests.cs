@@ -412,6 +412,22 @@ public sealed class NodeRuleTests
         Assert.Equal(expected, NodeRule.HasCrashed(new() { Role = role, State = state, PostmasterPid = pid, ShuttingDown = stops }, 7));
 
     // Its server is on timeline 2.
+    [Theory]
+    [InlineData(100, "ANY 1 (pg03)", NodeAction.FinishTakeover)]
+    [InlineData(99, "ANY 1 (pg03)", NodeAction.None)]
+    [InlineData(100, "", NodeAction.None)]
+    internal void A_winner_whose_disk_has_gone_back_is_not_promoted(ulong lsn, string list, NodeAction expected)
+    {
+        var won = Situation(NodeRole.Standby, NodeState.NotStreaming, "pg01@3", "pg01@3", "-");
+
+        Assert.Equal(expected, NodeRule.Decide(won with
+        {
+            Server = won.Server with { Lsn = new Lsn(lsn), SynchronousStandbyNames = list },
+            LastLeader = won.LastLeader! with { Lsn = new Lsn(100) },
+            OwnPolicy = new("pg01", 3, 1, ["pg03"]),
+        }));
+    }
+
     private static NodeSituation Situation(NodeRole role, NodeState state, string leader, string last, string decision) =>
         new("pg01", new PostgresStatus { State = state, Role = role, Timeline = 2 })
         {

@@ -56,6 +56,10 @@ internal sealed partial record SynchronousPolicyRecord(
     public bool IsSameAs(SynchronousPolicyRecord? other) =>
         other is not null && Timeline == other.Timeline && AsksTheSameAs(other);
 
+    /// <summary>The same on any timeline.</summary>
+    public bool AsksTheSameAs(SynchronousPolicyRecord other) =>
+        (Primary, Count) == (other.Primary, other.Count) && Standbys.SequenceEqual(other.Standbys, StringComparer.Ordinal);
+
     /// <summary>
     /// This policy before those that are on record. What asks the same of an election holds once, whatever its timeline: a leadership that
     /// moves faster than the standbys are seen to arrive goes round among a few lists, and the record does not grow with each move.
@@ -94,9 +98,6 @@ internal sealed partial record SynchronousPolicyRecord(
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
     public static SynchronousPolicyRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.SynchronousPolicyRecord);
-
-    private bool AsksTheSameAs(SynchronousPolicyRecord other) =>
-        (Primary, Count) == (other.Primary, other.Count) && Standbys.SequenceEqual(other.Standbys, StringComparer.Ordinal);
 
     [GeneratedRegex(@"^\s*(?:(?:FIRST|ANY)\s+)?(?<count>\d+)\s*\((?<list>.*)\)\s*$", RegexOptions.IgnoreCase | RegexOptions.Singleline)]
     private static partial Regex CountedList();
