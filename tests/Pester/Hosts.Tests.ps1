@@ -59,7 +59,7 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
 
     It 'is not disturbed when its packages are reinstalled, and reports the replaced server program' {
         Assert-Undisturbed $seen.Reinstalled
-        $seen.AfterUpdate -match "^PendingRestart Warning: .*$($seen.Reinstalled.Host)" | Should -Not -BeNullOrEmpty
+        @($seen.AfterUpdate) -match "^PendingRestart Warning: .*$($seen.Reinstalled.Host)" | Should -Not -BeNullOrEmpty
     }
 
     It 'is patched and rebooted host by host with the documented command' {
@@ -99,7 +99,7 @@ Describe 'New-PgCluster that is killed in each step' -Tag Cluster -Skip:(-not $p
     BeforeAll { $seen = Invoke-Scenario Interrupted }
 
     It 'ends with the same cluster as a run that is not interrupted' {
-        $seen.Kills -notmatch 'VERBOSE' | Should -BeNullOrEmpty
+        @($seen.Kills) -notmatch 'VERBOSE' | Should -BeNullOrEmpty
         $seen.Outcomes[0] | Should -Be Succeeded
         $seen.Login | Should -Be 'app|shop|1'
         $seen.SameSecrets | Should -BeTrue
@@ -127,7 +127,7 @@ Describe "Debian's instances with their data on another disk" -Tag Cluster -Skip
 
     It 'are adopted without a restart' {
         $seen.NoRestart | Should -BeTrue
-        $seen.Problems -match ' Failed: ' | Should -BeNullOrEmpty
+        @($seen.Problems) -match ' Failed: ' | Should -BeNullOrEmpty
     }
 
     It 'are neither stopped nor started by apt' {

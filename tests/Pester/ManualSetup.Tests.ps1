@@ -17,7 +17,7 @@ Describe 'A cluster that is set up by hand' -Tag Cluster -Skip:(-not (Test-Bed))
 
     It 'shows the logs around that failover, and not to a reader' {
         $seen.Log | Should -Contain 'received promote request'
-        $seen.Log -match 'parameter "ssl"' | Should -BeNullOrEmpty
+        @($seen.Log) -match 'parameter "ssl"' | Should -BeNullOrEmpty
         $seen.Reader | Should -Match "'prometheus' may not call"
     }
 
@@ -33,7 +33,7 @@ Describe 'A cluster that is set up by hand' -Tag Cluster -Skip:(-not (Test-Bed))
     }
 
     It 'warns of a password that goes to etcd in clear text, and refuses it where certificates have roles' {
-        $seen.Plain -match '^StoreQuorum Passed' | Should -Not -BeNullOrEmpty
+        @($seen.Plain) -match '^StoreQuorum Passed' | Should -Not -BeNullOrEmpty
         $seen.Plain | Should -Contain "StoreTls Warning etcd's password goes to http://10.0.0.13:2479 in clear text"
         $seen.PlainWithOperators | Should -BeLike '*password would go to http://10.0.0.13:2479 in clear text; expected https://*'
     }
