@@ -61,6 +61,35 @@ Describe 'Repairing a node' -Tag Cluster {
         (Get-PgClusterHistory -First 1).Why | Should -Be 'a bad disk'
     }
 
+    It 'shows the base backup as a job, which Stop-PgClusterJob cancels' {
+        $node = Get-Standby
+        $primary = $playground.Servers | Where-Object Name -EQ (Get-PgCluster).Primary
+        $checkpointer = psql -XAt $primary.Uri -c "select pid from pg_stat_activity where backend_type = 'checkpointer'"
+
+        # A base backup begins with a checkpoint.
+        kill -STOP $checkpointer
+        try {
+            $repair = Start-ThreadJob {
+                Import-Module $using:path
+                Repair-PgClusterNode $using:node -Method Clone -ConfigFile ($using:playground).ConfigFile -Confirm:$false 2>$null 3>$null
+            }
+            Wait-Until { (Get-PgClusterNode $node).Job.Kind -eq 'base backup' } 'the node to show its base backup'
+            $job = (Get-PgClusterNode $node).Job
+
+            Stop-PgClusterJob $node -WhatIf
+            (Get-PgClusterNode $node).Job.Id | Should -Be $job.Id
+            Get-PgClusterNode $node | Stop-PgClusterJob -Id $job.Id
+            (Get-PgClusterNode $node).Job.Id | Should -Not -Be $job.Id
+            ($repair | Receive-Job -Wait -AutoRemoveJob).Outcome | Should -Not -Be 'Succeeded'
+        }
+        finally {
+            kill -CONT $checkpointer
+        }
+
+        (Repair-PgClusterNode $node -Method Clone -Confirm:$false 3>$null).Outcome | Should -Be 'Succeeded'
+        Wait-Calm
+    }
+
     It 'goes on with the next that is piped in after one that it refuses' {
         $null = Get-PgClusterNode | Repair-PgClusterNode -ErrorAction SilentlyContinue -ErrorVariable failures -WarningVariable warnings -WarningAction SilentlyContinue
         @($failures | Where-Object FullyQualifiedErrorId -Match '^NodeNeeded,').Count | Should -Be 1

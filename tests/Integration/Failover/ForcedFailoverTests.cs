@@ -1,5 +1,7 @@
+using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
@@ -50,6 +52,41 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
         await lab.WaitUntilSoundAsync();
         Assert.Equal(report.NewPrimary, await lab.PrimaryAsync());
         Assert.Equal($"127.0.0.1:{lab.PortOf(report.NewPrimary!)}", (await lab.Store.GetAsync("/master", Token))!.Value);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task Neither_a_lost_proxy_nor_a_transaction_that_waits_for_the_lost_primary_prevents_it()
+    {
+        await lab.WaitUntilLedAndSoundAsync();
+        var old = await lab.PrimaryAsync();
+        await using var client = new NpgsqlConnection(lab.ConnectionString("app"));
+        await client.OpenAsync(Token);
+        await using var begin = new NpgsqlCommand("BEGIN; SELECT pg_backend_pid()", client);
+        var backend = ProcessIdentity.Find((int)(await begin.ExecuteScalarAsync(Token))!)!.Value;
+
+        // A frozen backend keeps its connection open, as a host that has lost power does.
+        using (NodeFaults.Freeze(backend))
+        {
+            await using var statement = new NpgsqlCommand("SELECT 1", client) { CommandTimeout = 0 };
+            var waiting = statement.ExecuteScalarAsync(Token);
+            await lab.KillAsync("proxy-" + old);
+            await lab.KillAsync("agent-" + old);
+            await lab.EndPostmasterAsync(old, UnixSignal.Kill);
+            await Poll.UntilAsync("the leases of its agent and proxy have ended", async () =>
+                await lab.Store.GetAsync(StoreKeys.Leader, Token) is null
+                    && await lab.Store.GetAsync(StoreKeys.Proxies + old, Token) is null);
+
+            var report = await lab.FailOverAsync(new FailoverRequest { Force = true });
+
+            Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error} {string.Join(" | ", report.Steps)}");
+            Assert.Contains("app is not paused", report.Steps.Single(s => s.Name == "pause").Detail, StringComparison.Ordinal);
+            await Assert.ThrowsAnyAsync<NpgsqlException>(() => waiting.WaitAsync(Poll.Budget, Token));
+        }
+
+        await lab.StartAgainAsync("agent-" + old);
+        await lab.StartAgainAsync("proxy-" + old);
+        await lab.WaitUntilLedAndSoundAsync();
     }
 
     [Fact]
