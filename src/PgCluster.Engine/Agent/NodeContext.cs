@@ -118,6 +118,21 @@ internal sealed class NodeContext : AgentContext
         }
     }
 
+    /// <summary>Repoints a running standby. One that ignores the reload is restarted; if that fails, a later round starts it.</summary>
+    public async Task RepointAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Server.Replication.FollowAsync(upstream, cancellationToken);
+        }
+        catch (PgClusterException)
+        {
+            var isDown = (await Server.ProbeAsync(cancellationToken)).PostmasterPid == 0;
+            Intend(i => isDown ? i.Stop() : i);
+            throw;
+        }
+    }
+
     /// <summary>Logs an error. One of the node's own server stays part of its state until the server runs.</summary>
     public void Failed(PgClusterException error)
     {

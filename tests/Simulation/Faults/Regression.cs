@@ -28,6 +28,8 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Three, new("old-primary-started-during-an-operation", StartDuringOperationAsync)),
         new(Three, new("agent-restarted-during-a-shutdown", RestartDuringShutdownAsync)),
         new(Three, new("agent-restarted-before-a-hung-server-stops", RestartDuringHangAsync)),
+        new(Three, new("standby-killed-while-it-restarts-for-a-vote", KillVoterAsync)),
+        new(Three, new("disk-hangs-while-the-list-changes", HangDuringListChangeAsync)),
         new(Three, new("standby-with-half-a-rewind", InterruptRewindAsync)),
         new(Three, new("first-base-backup-does-not-start", FailFirstStartAsync)),
         new(Pair, new("standby-has-a-copy-of-the-list-of-its-primary", PromoteCopyAsync)),
@@ -76,6 +78,34 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         await failover;
         await scene.UntilAsync(() => scene.Victim.Server.Postmaster is null);
         scene.Victim.Server.Spawn();
+    }
+
+    private static async Task KillVoterAsync(Scene scene)
+    {
+        var voter = scene.Cluster["pg2"].Server;
+        var first = voter.Postmaster;
+        voter.HasConfigurationError = true;
+        scene.Victim.Server.Kill("by the fault");
+        await scene.UntilAsync(() => (voter.Postmaster ?? first) != first);
+        voter.Kill("by the fault");
+        voter.HasConfigurationError = false;
+    }
+
+    /// <summary>The leader takes a returning standby back into its list, and cannot write that.</summary>
+    private static async Task HangDuringListChangeAsync(Scene scene)
+    {
+        var (cluster, primary) = (scene.Cluster, scene.Victim.Server);
+        await HostFaults.WhileOffAsync(cluster["pg3"], scene.HoldAsync);
+        await scene.UntilAsync(
+            () => primary.Postmaster!.Configuration.SynchronousStandbyNames.StartsWith("ANY 2", StringComparison.Ordinal));
+        await scene.WaitAsync(Seconds(2), Seconds(2.5));
+        primary.Disk.Hang();
+        if (!await scene.World.UntilAsync(() => cluster.Primary is { } next && next != scene.Victim, Seconds(30)))
+        {
+            scene.World.Fail("a primary whose disk hangs has not been replaced");
+        }
+
+        primary.Disk.Continue();
     }
 
     private static Task RestartDuringShutdownAsync(Scene scene) =>

@@ -92,7 +92,7 @@ internal sealed class LeaderWatch(NodeContext node, NodeElection election)
         }
 
         node.RefuseUnlessOurs(node.Status);
-        await node.Server.Replication.FollowAsync(node.UpstreamOf(leader.Node), cancellationToken);
+        await node.RepointAsync(node.UpstreamOf(leader.Node), cancellationToken);
         return true;
     }
 }

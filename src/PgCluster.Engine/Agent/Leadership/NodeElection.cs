@@ -110,7 +110,10 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         node.RefuseUnlessOurs(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
+            // A standby that ignores the reload is restarted. If that fails, a later round must start it.
+            node.Intend(i => i.Stop());
             await node.Server.Replication.DetachFromUpstreamAsync(cancellationToken);
+            node.Intend(i => i.Started());
             status = await node.Server.ProbeAsync(cancellationToken);
         }
 

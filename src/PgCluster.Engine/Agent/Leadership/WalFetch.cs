@@ -23,7 +23,7 @@ internal sealed class WalFetch(NodeContext node)
         var leader = await node.Store.GetLeaderAsync(cancellationToken);
         var status = await node.ProbeAsync(cancellationToken);
         var slot = SlotRule.ToStreamThrough(node.Config, node.Self.Name, status, vote.Slots);
-        await node.Server.Replication.FollowAsync(node.UpstreamOf(source) with { Slot = slot }, cancellationToken);
+        await node.RepointAsync(node.UpstreamOf(source) with { Slot = slot }, cancellationToken);
 
         var (reached, movedAt) = (WalPosition.Of(status), node.Time.GetTimestamp());
         while (wanted.IsAheadOf(reached))

@@ -40,7 +40,7 @@ internal sealed class NodeRejoin(NodeContext node)
 
         if (!streams || (leader.Slot is { } slot && slot != situation.Server.UpstreamSlot))
         {
-            await node.Server.Replication.FollowAsync(leader, cancellationToken);
+            await node.RepointAsync(leader, cancellationToken);
         }
         else if (!_isCleanedUp)
         {

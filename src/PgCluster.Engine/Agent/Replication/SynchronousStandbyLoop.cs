@@ -30,13 +30,21 @@ internal sealed partial class SynchronousStandbyLoop(
     private long _seenAt;
     private bool _isAlone;
     private Lsn? _aloneSince;
-    private string? _written;
+    private volatile string? _written;
+
+    // On a disk that hangs, a write outlasts its round. The record must cover its list until it has ended.
+    private Task _writing = Task.CompletedTask;
 
     /// <summary>What this look asks for. <see cref="EnforceAsync"/> comes only after its record has been written.</summary>
     /// <param name="server">The leader's server.</param>
     /// <param name="recorded">What is on record.</param>
     public SynchronousStep Look(PostgresStatus server, SynchronousPolicyRecord? recorded)
     {
+        if (!_writing.IsCompleted)
+        {
+            return new SynchronousStep(null, null, "the previous list is still being written");
+        }
+
         if (_seen.Timeline != server.Timeline)
         {
             _standbys.Clear();
@@ -71,12 +79,14 @@ internal sealed partial class SynchronousStandbyLoop(
     {
         if (step.Enforce is { } list)
         {
-            var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
-            await _server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
-            _written = list.Text;
-            if (list.Text != _seen.Names)
+            _writing = Task.Run(() => WriteAsync(list, step.Why, cancellationToken), CancellationToken.None);
+            try
             {
-                await RecordAsync(list, step.Why, began, time.GetElapsedTime(clock), cancellationToken);
+                await _writing.WaitAsync(_config.Health.FailoverTimeout / 2, time, cancellationToken);
+            }
+            catch (TimeoutException)
+            {
+                throw StillWriting();
             }
         }
 
@@ -94,6 +104,11 @@ internal sealed partial class SynchronousStandbyLoop(
     /// <param name="cancellationToken">Ends it; the list of a standby binds nobody.</param>
     public async Task<SynchronousList> PrepareAsync(PostgresStatus before, ElectionBallot ballot, CancellationToken cancellationToken)
     {
+        if (!_writing.IsCompleted)
+        {
+            throw StillWriting();
+        }
+
         var present = SynchronousList.Parse(before.SynchronousStandbyNames);
         var own = Inherited(present, _config, _self, IsThere, ballot.State.Synchronous)
             ?? First(present, _config, _self, IsThere, ballot.State.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
@@ -155,6 +170,20 @@ internal sealed partial class SynchronousStandbyLoop(
                 IsVoter = isVoter(n.Name) && !IsLost(n),
             })],
             SynchronousList.None, config.Roles.Voters - 1);
+    }
+
+    private PgClusterException StillWriting() =>
+        new(Reason.StepTimeout, $"a change of synchronous_standby_names on {_self.Name} has not finished. Check its disk");
+
+    private async Task WriteAsync(SynchronousList list, string why, CancellationToken cancellationToken)
+    {
+        var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
+        await _server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
+        _written = list.Text;
+        if (list.Text != _seen.Names)
+        {
+            await RecordAsync(list, why, began, time.GetElapsedTime(clock), cancellationToken);
+        }
     }
 
     private async Task RecordAsync(
