@@ -394,9 +394,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
 
         RunningJob Begin(string? upstream, Func<CancellationToken, Task> start, CancellationToken limit) =>
-            _node.Jobs.Start(JobKinds.Start, upstream, async (_, token) =>
+            _node.Jobs.Start(JobKinds.Start, upstream, async (job, token) =>
             {
                 await start(token);
+                _node.Jobs.NoteStarted(job);
                 _node.Intend(i => i.Settle());
             }, limit);
     }

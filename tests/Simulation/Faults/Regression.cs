@@ -22,7 +22,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             ClusterSetup.Of(3, Availability, failover: new() { Mode = FailoverMode.Manual }),
             new("target-crashes-before-its-promotion", CrashTargetAsync)),
         new(
-            ClusterSetup.Of(3, Availability, failover: new() { Mode = FailoverMode.Manual }),
+            ClusterSetup.Of(3, new(), "ANY 1 ({0})", new() { Mode = FailoverMode.Manual }),
             new("forced-failover-without-the-pooler-of-a-lost-host", FaultSequences.ForceAwayFromLostAsync)),
         new(Three, new("disk-of-the-target-goes-back-before-its-promotion", RestoreTargetAsync) { DestroysState = true }),
         new(Three, new("old-primary-started-during-an-operation", StartDuringOperationAsync)),
@@ -30,6 +30,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Three, new("agent-restarted-before-a-hung-server-stops", RestartDuringHangAsync)),
         new(Three, new("standby-killed-while-it-restarts-for-a-vote", KillVoterAsync)),
         new(Three, new("disk-hangs-while-the-list-changes", HangDuringListChangeAsync)),
+        new(Three, new("crash-after-an-abandoned-failover", CrashAfterAbandonedAsync)),
         new(Three, new("standby-with-half-a-rewind", InterruptRewindAsync)),
         new(Three, new("first-base-backup-does-not-start", FailFirstStartAsync)),
         new(Pair, new("standby-has-a-copy-of-the-list-of-its-primary", PromoteCopyAsync)),
@@ -78,6 +79,31 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         await failover;
         await scene.UntilAsync(() => scene.Victim.Server.Postmaster is null);
         scene.Victim.Server.Spawn();
+    }
+
+    /// <summary>The primary loses its lease while a failover has it stopped. Its next crash must still be taken for one.</summary>
+    private static async Task CrashAfterAbandonedAsync(Scene scene)
+    {
+        var (cluster, server) = (scene.Cluster, scene.Victim.Server);
+        await scene.WaitAsync(Seconds(10), Seconds(12));
+        var failover = cluster.Operator.FailOverAsync(new());
+        await scene.UntilAsync(() => server.Postmaster?.Phase != Phase.Primary);
+        cluster.Operator.KillClients();
+        await failover;
+        await HostFaults.WhileOffAsync(cluster["pg3"], async () =>
+        {
+            cluster.Etcd.Process.Freeze();
+            await scene.WaitAsync(Seconds(12), Seconds(15));
+            cluster.Etcd.Process.Thaw();
+            await scene.HoldAsync();
+        });
+        await scene.HoldAsync();
+        server.RecoveryTime = Seconds(60);
+        server.Postmaster!.CrashBackend();
+        if (!await scene.World.UntilAsync(() => cluster.Primary is { } next && next != scene.Victim, Seconds(7)))
+        {
+            scene.World.Fail("a primary that has crashed has not been replaced");
+        }
     }
 
     private static async Task KillVoterAsync(Scene scene)
