@@ -100,7 +100,7 @@ internal static class FailoverChecks
         if (pooler.State == PoolerState.Unreachable)
         {
             var beside = OutOfService(view, pooler.Node);
-            return new("PoolerAnswers", request.Force || beside.Length > 0 ? CheckStatus.Warning : CheckStatus.Failed,
+            return new("PoolerAnswers", IsLeftOut(view, pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
                 $"pooler {pooler.Name}{(beside.Length > 0 ? $" beside {pooler.Node}{beside}" : "")} does not answer: {pooler.Evidence}",
                 $"start it and its keeper at {pooler.Keeper}, or go on without it by -Force", Reason.PoolerUnreachable);
         }
@@ -150,6 +150,10 @@ internal static class FailoverChecks
                     $"pooler {pooler.Name} serves {pooler.Clients} clients by {pooler.PoolMode} from {pointsTo}"));
     }
 
+    /// <summary>True for a pooler that does not answer and that the failover may do without: its host may be lost or off.</summary>
+    private static bool IsLeftOut(ClusterView view, PoolerInfo pooler, FailoverRequest request) =>
+        pooler.State == PoolerState.Unreachable && (request.Force || OutOfService(view, pooler.Node).Length > 0);
+
     /// <summary>By whom a node was taken out of service, as an insertion; empty while it is in service, or for none.</summary>
     private static string OutOfService(ClusterView view, string? node) =>
         view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.Suspended is { } suspended ? $", {suspended}," : "";
@@ -177,12 +181,11 @@ internal static class FailoverChecks
     internal static IEnumerable<PreflightCheck> Proxies(ClusterView view, bool forced, FailoverRequest request) =>
         PoolersInUse(view).Where(p => !p.Pooler.IsPgcm).SelectMany(p => p switch
         {
-            // Its host may be lost. The check PoolerAnswers decides whether the failover continues without it.
-            { Proxy: null, Pooler.State: PoolerState.Unreachable } => [],
             { Proxy: null } =>
             [
                 new PreflightCheck(
-                    "ProxyAlive", forced ? CheckStatus.Warning : CheckStatus.Failed, $"no proxy tracks the primary for pooler {p.Name}",
+                    "ProxyAlive", forced || IsLeftOut(view, p.Pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
+                    $"no proxy tracks the primary for pooler {p.Name}",
                     $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)
             ],
             { Proxy: { } proxy } when (proxy.Mistake ?? proxy.Error) is { } why =>
