@@ -34,6 +34,7 @@ internal sealed partial class SynchronousStandbyLoop(
 
     // On a disk that hangs, a write outlasts its round. The record must cover its list until it has ended.
     private Task _writing = Task.CompletedTask;
+    private bool _isOverdue;
 
     /// <summary>What this look asks for. <see cref="EnforceAsync"/> comes only after its record has been written.</summary>
     /// <param name="server">The leader's server.</param>
@@ -77,6 +78,13 @@ internal sealed partial class SynchronousStandbyLoop(
     /// <summary>Tells PostgreSQL, when the step asks for it. True when the next look is not to wait.</summary>
     public async Task<bool> EnforceAsync(SynchronousStep step, CancellationToken cancellationToken)
     {
+        if (_isOverdue && _writing.IsCompleted)
+        {
+            // Its error, if it has one, has not been reported yet.
+            _isOverdue = false;
+            await _writing;
+        }
+
         if (step.Enforce is { } list)
         {
             _writing = Task.Run(() => WriteAsync(list, step.Why, cancellationToken), CancellationToken.None);
@@ -86,6 +94,7 @@ internal sealed partial class SynchronousStandbyLoop(
             }
             catch (TimeoutException)
             {
+                _isOverdue = true;
                 throw StillWriting();
             }
         }
@@ -173,7 +182,7 @@ internal sealed partial class SynchronousStandbyLoop(
     }
 
     private PgClusterException StillWriting() =>
-        new(Reason.StepTimeout, $"a change of synchronous_standby_names on {_self.Name} has not finished. Check its disk");
+        new(Reason.StepTimeout, $"a change of synchronous_standby_names on {_self.Name} has not finished: its server or disk is slow");
 
     private async Task WriteAsync(SynchronousList list, string why, CancellationToken cancellationToken)
     {
