@@ -3,7 +3,7 @@ using System.Globalization;
 namespace PgCluster.Build;
 
 /// <summary>
-/// The table in docs/reliability.md of the servers that the integration suite passed with: one row a Debian release, written by the run
+/// The table in docs/contributing/tests.md of the servers that the integration suite passed with: one row a Debian release, written by the run
 /// itself.
 /// </summary>
 sealed class ServerTable(Repository repository, TextWriter log)
@@ -14,7 +14,7 @@ sealed class ServerTable(Repository repository, TextWriter log)
     static readonly string[] Releases = ["bookworm", "trixie", "sid"];
     static readonly string[] Packages = ["postgresql-[0-9]*", "pgbouncer", "etcd-server", "pacemaker"];
 
-    string Document => repository.Path("docs", "reliability.md");
+    string Document => repository.Path("docs", "contributing", "tests.md");
 
     /// <summary>Writes the row of a release.</summary>
     public async Task WriteAsync(string release, TestDepth depth, SuiteResult result, CancellationToken cancellationToken)
@@ -31,7 +31,7 @@ sealed class ServerTable(Repository repository, TextWriter log)
                 + $"{result.Skipped} |");
         var text = await File.ReadAllTextAsync(Document, cancellationToken);
         await File.WriteAllTextAsync(Document, With(text, release, row), cancellationToken);
-        log.WriteLine($"docs/reliability.md: {row}");
+        log.WriteLine($"docs/contributing/tests.md: {row}");
     }
 
     static string With(string text, string release, string row)
@@ -40,7 +40,7 @@ sealed class ServerTable(Repository repository, TextWriter log)
         var to = text.IndexOf(End, StringComparison.Ordinal);
         if (from < 0 || to < from)
         {
-            throw new BuildException($"docs/reliability.md has no '{Begin}' with '{End}' after it");
+            throw new BuildException($"docs/contributing/tests.md has no '{Begin}' with '{End}' after it");
         }
 
         var lines = text[from..to].Split('\n');

@@ -11,9 +11,9 @@ static class TestAreas
     {
         ["module/"] = ["Module"],
         ["docs/cmdlets.md"] = ["Module"],
-        ["docs/certificates.md"] = ["Install"],
-        ["docs/first-cluster.md"] = ["Install"],
-        ["docs/manual-setup.md"] = ["Install"],
+        ["docs/how-to/certificates.md"] = ["Install"],
+        ["docs/tutorial/first-cluster.md"] = ["Install"],
+        ["docs/how-to/manual-setup.md"] = ["Install"],
         ["examples/"] = ["Module", "Failover"],
         ["packaging/"] = ["Install"],
         ["packaging/monitoring/"] = ["Pictures"],

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace PgCluster.Bench.Faults;
 
-/// <summary>The results by fault: for people, for programs and for docs/reliability.md.</summary>
+/// <summary>The results by fault: for people, for programs and for docs/contributing/tests.md.</summary>
 internal static class FaultReport
 {
     private static readonly string[] Head =

@@ -25,7 +25,7 @@ try
     BenchOutput.Progress("making three hosts with Pacemaker");
     await network.ConnectAsync(token);
 
-    // As docs/pacemaker.md has it for a busy machine: a slow move is to be measured, not taken back.
+    // As docs/how-to/pacemaker.md has it for a busy machine: a slow move is to be measured, not taken back.
     var settings = new Dictionary<string, string> { ["failover.migrate_timeout"] = "40s", ["failover.pause_expiry"] = "50s" };
     var hosts = new PacemakerHosts(
         network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path, Settings = settings });

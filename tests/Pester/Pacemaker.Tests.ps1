@@ -11,7 +11,7 @@ Describe 'A cluster under Pacemaker' -Tag Cluster -Skip:(-not $possible) {
         Import-Module $path
         $name = "pcmk$PID"
 
-        # As docs/pacemaker.md has it for a busy machine.
+        # As docs/how-to/pacemaker.md has it for a busy machine.
         $playground = New-PgPlayground $name -Manager Pacemaker -Setting @{ 'failover.migrate_timeout' = '40s'; 'failover.pause_expiry' = '50s' }
         $session = $playground | Connect-PgCluster
 

@@ -1,7 +1,7 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What the agents' role has to be allowed where it is no superuser. docs/operations.md has the statements that allow it.
+/// What the agents' role has to be allowed where it is no superuser. docs/how-to/configure.md has the statements that allow it.
 /// </summary>
 internal static class AgentRights
 {

@@ -53,7 +53,7 @@ public static class ErrorTable
         Reason.StoreFull => new(
             "StoreFull", ErrorCategory.LimitsExceeded,
             "Make room in etcd: etcdctl compact, etcdctl defrag for each member, then etcdctl alarm disarm. "
-                + "docs/operations.md has the commands."),
+                + "docs/how-to/configure.md has the commands."),
         Reason.NoQuorum => new(
             "NoQuorum", ErrorCategory.ResourceUnavailable,
             "Bring back enough etcd members for a majority; nothing is decided without one."),

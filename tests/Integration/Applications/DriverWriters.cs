@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Applications;
 
 /// <summary>
-/// Four writers that commit through a real driver, set up as docs/applications.md says. For each transaction they report
+/// Four writers that commit through a real driver, set up as docs/how-to/applications.md says. For each transaction they report
 /// "ok WRITER NUMBER SERVER" or "error SQLSTATE MESSAGE".
 /// </summary>
 internal sealed class DriverWriters : IAsyncDisposable

@@ -4,7 +4,7 @@ using PgCluster.Client;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>Agents that are no superuser at their servers, by the statements in docs/operations.md.</summary>
+/// <summary>Agents that are no superuser at their servers, by the statements in docs/how-to/configure.md.</summary>
 [Trait("Run", "all")]
 public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<RepairLab>
 {

@@ -1,4 +1,4 @@
-# docs/first-cluster.md on new hosts, after the refusals that must leave them as they are; then the events of a host's life.
+# docs/tutorial/first-cluster.md on new hosts, after the refusals that must leave them as they are; then the events of a host's life.
 
 function Get-Refusal([string[]] $Node, [hashtable] $More = @{}) { "$(Get-ErrorOf { New-PgCluster shop -Node $Node -AllowFrom 10.0.0.0/24 @More })" }
 
@@ -19,7 +19,7 @@ ssh pg03 'rm -r /var/lib/postgresql'
 $seen.Plan = (New-PgCluster shop -Node pg01, pg02, pg03 -AllowFrom 10.0.0.0/24 -WhatIf).Name
 $seen.Changed = @(Compare-Object $disks (Get-Disk) -PassThru) + @(Get-ChildItem -Name)
 
-. Invoke-Page (Get-Content -Raw "$Repository/docs/first-cluster.md")
+. Invoke-Page (Get-Content -Raw "$Repository/docs/tutorial/first-cluster.md")
 $uri = $shop.ConnectionString
 Wait-Healthy
 $seen.Steps = $shop.Report.Steps | Select-Object Name, ElapsedSeconds
@@ -46,7 +46,7 @@ $seen.Reinstalled = Measure-Client (Split-Uri $uri) {
     }
 } | Add-Member -PassThru -NotePropertyMembers @{ Host = $primary }
 $seen.AfterUpdate = Get-Problem
-$patchAndReboot = [regex]::Match((Get-Content -Raw "$Repository/docs/maintenance.md"), '(?s)## Minor updates.*?(```powershell.*?```)').Groups[1].Value
+$patchAndReboot = [regex]::Match((Get-Content -Raw "$Repository/docs/how-to/maintenance.md"), '(?s)## Minor updates.*?(```powershell.*?```)').Groups[1].Value
 $seen.Patched = Measure-Client @{ all = $uri } { $ConfirmPreference = 'None'; Invoke-Page $patchAndReboot }
 $seen.AfterPatch = Get-Problem
 $primary = (Get-PgCluster).Primary

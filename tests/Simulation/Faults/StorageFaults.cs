@@ -160,7 +160,7 @@ internal static class StorageFaults
             var (server, last) = (scene.Victim.Server, scene.Cluster.LastLeader);
             server.Say(files is null ? "the disk is empty" : $"the disk goes back to {files.Wal}, signal file: {files.Signal}");
 
-            // The exception of docs/guarantees.md: WAL that is newer than the leader's record, while other nodes fail too.
+            // The exception of docs/explanation/guarantees.md: WAL that is newer than the leader's record, while other nodes fail too.
             var recorded = (last?.Node == server.Name ? last.Flushed : last?.Replicated) ?? Lsn.Zero;
             if (!scene.IsAlone && server.Disk.Files is { } old)
             {

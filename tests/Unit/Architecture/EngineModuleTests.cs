@@ -7,7 +7,7 @@ public sealed partial class EngineModuleTests
 {
     const string Root = "src/PgCluster.Engine";
 
-    // As in docs/architecture.md. The managers share the last place, so none can use another.
+    // As in docs/contributing/architecture.md. The managers share the last place, so none can use another.
     static readonly string[][] Order =
     [
         ["Configuration"], ["State"], ["Rules"], ["Ports"], ["Pooling"], ["Health"], ["Agent"], ["Events"], ["Operations"],
@@ -24,7 +24,7 @@ public sealed partial class EngineModuleTests
     [Fact]
     public void The_manual_lists_the_modules_in_this_order()
     {
-        var section = File.ReadAllText(SourceTree.PathOf("docs/architecture.md")).Split("\n## ")
+        var section = File.ReadAllText(SourceTree.PathOf("docs/contributing/architecture.md")).Split("\n## ")
             .Single(s => s.StartsWith("Engine's modules", StringComparison.Ordinal));
 
         Assert.Equal(Order.Select(place => string.Join(", ", place)), section.Split("\n| ").Skip(2).Select(row => row.Split(" | ")[0]));

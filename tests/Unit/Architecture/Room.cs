@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Unit.Architecture;
 
-/// <summary>A project of src/ and what it may use: the table "Projects" of docs/architecture.md.</summary>
+/// <summary>A project of src/ and what it may use: the table "Projects" of docs/contributing/architecture.md.</summary>
 /// <param name="Project">Name of the project and of its folder.</param>
 /// <param name="Assembly">Name of its assembly.</param>
 /// <param name="Rooms">The rooms it may enter.</param>

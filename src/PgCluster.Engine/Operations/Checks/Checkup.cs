@@ -364,7 +364,7 @@ internal static class Checkup
             yield return new("AgentRights", CheckStatus.Failed,
                 $"role {facts.Config.Postgres.User} is no superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
                     + $"a failover, or the return of a node after it, fails",
-                "grant it on the primary; docs/operations.md has the statements, under PostgreSQL", Reason.AccessDenied);
+                "grant it on the primary; docs/how-to/configure.md has the statements, under PostgreSQL", Reason.AccessDenied);
         }
 
         foreach (var (name, role, settings) in asked.Where(n => n.Settings.RecoveryTargets.Count > 0))

@@ -101,7 +101,7 @@ internal static class InspectionChecks
         {
             yield return new(Files, CheckStatus.Warning, $"the configuration files of {node} were not checked completely: {why}",
                 "the agent's role must be able to read pg_file_settings and pg_hba_file_rules; "
-                    + "docs/operations.md has the GRANT statements");
+                    + "docs/how-to/configure.md has the GRANT statements");
         }
     }
 

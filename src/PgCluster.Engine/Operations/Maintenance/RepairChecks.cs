@@ -38,7 +38,7 @@ internal static class RepairChecks
                 ? new(
                     "CanComeBack", CheckStatus.Failed,
                     $"{request.Node} cannot come back behind {leader} by {request.Method}: {decided.Why}",
-                    "see whether another -Method helps; docs/failures.md says what a copy needs")
+                    "see whether another -Method helps; docs/how-to/recovery.md says what a copy needs")
                 : new("CanComeBack", CheckStatus.Passed, $"{decided.Method}: {decided.Why}"),
             .. Limits(view, request.Node),
             .. Waiting(view, request.Node, decided.Method),

@@ -182,7 +182,7 @@ internal static class AdoptionChecks
             yield return new("AgentRights", CheckStatus.Warning,
                 $"role {facts.Config.Postgres.User} is no superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
                     + $"the first failover, or the return of a node after it, would fail",
-                "grant it on the primary; docs/operations.md has the statements, under PostgreSQL");
+                "grant it on the primary; docs/how-to/configure.md has the statements, under PostgreSQL");
         }
 
         var hard = running.Where(n => !n.Survey.CanBeRewound).Select(n => n.Name).ToArray();

@@ -18,7 +18,7 @@ def connect(uri):
     if tuple(map(int, psycopg.__version__.split(".")[:3])) >= (3, 1, 13):
         return psycopg.connect(uri, prepare_threshold=None)
 
-    # Older versions never get past a silent host: the workaround of docs/applications.md.
+    # Older versions never get past a silent host: the workaround of docs/how-to/applications.md.
     info = psycopg.conninfo.conninfo_to_dict(uri)
     for host, port in zip(info["host"].split(","), info["port"].split(",")):
         try:
