@@ -56,7 +56,7 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
             .. readers.Select(Reader),
         ];
         return all.CountBy(h => h.Name, StringComparer.OrdinalIgnoreCase).FirstOrDefault(name => name.Value > 1).Key is { } twice
-            ? throw Refused($"two certificates would be named {twice}; give each host and reader a name of its own", twice)
+            ? throw Refused($"two certificates would be named {twice}; give each host and reader a unique name", twice)
             : all;
     }
 
@@ -91,8 +91,8 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
             && name.All(c => char.IsLetterOrDigit(c) || c is '.' or '-' or '_' or '@' or ' ')
             ? new(name, CertificateRoles.Of(_config, [name, .. named]).ToString(), named)
             : throw Refused(
-                $"'{name}' cannot name a certificate and its folder; expected up to 64 letters, digits, spaces and . "
-                    + $"- _ @, beginning with a letter or digit",
+                $"'{name}' is not a valid certificate name; expected up to 64 letters, digits, spaces and the characters . - _ @, "
+                    + "beginning with a letter or digit",
                 name);
     }
 
@@ -101,12 +101,12 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
         var parts = text.Split('=', 2);
         var reader = parts[1..].All(HostPort.IsHost)
             ? Holder(parts[0], parts[1..])
-            : throw Refused($"'{text}' is no reader; expected a name, or name=host", text);
+            : throw Refused($"'{text}' is not a valid reader; expected name or name=host", text);
         return reader.Role == nameof(CallerRole.Reader) ? reader : throw Refused(
-            $"the certificate of reader '{text}' would command the cluster; "
-            + (CertificateRoles.AreApart(_config)
-                ? "take a name and a host that no node, pooler or operator has"
-                : "name the operators in tls.operators first"),
+            $"the certificate of reader '{text}' would not be read-only; "
+                + (CertificateRoles.AreApart(_config)
+                    ? "choose a name and a host that no node, pooler or operator uses"
+                    : "list the operators in tls.operators first"),
             text);
     }
 
@@ -116,7 +116,8 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
         {
             if (Directory.Exists(path) && Directory.EnumerateDirectories(path).Any(below => File.Exists(Path.Combine(below, "host.pem"))))
             {
-                throw Refused($"{path} has certificates and no CA; put ca.pem and ca.key back, or take an empty folder for a new CA", path);
+                throw Refused(
+                    $"{path} contains certificates but no CA; restore ca.pem and ca.key, or use an empty folder to create a new CA", path);
             }
 
             // A name of its own tells it from the one that it replaces.
@@ -126,7 +127,7 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
             Write(_caFile, made.Certificate, Public, replace: false);
         }
 
-        var authority = Load(_caFile, _caKeyFile, "put the CA's files back, or take an empty folder for a new CA");
+        var authority = Load(_caFile, _caKeyFile, "restore ca.pem and ca.key, or use an empty folder to create a new CA");
         if (authority.NotAfter > time.GetUtcNow()
             && authority.Extensions.OfType<X509BasicConstraintsExtension>().Any(e => e.CertificateAuthority))
         {
@@ -134,15 +135,16 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
         }
 
         authority.Dispose();
-        throw Refused($"{_caFile} has ended, or is no CA; take an empty folder for a new one", _caFile);
+        throw Refused($"{_caFile} has expired or is not a CA certificate; use an empty folder to create a new CA", _caFile);
     }
 
     private ClusterCertificate Describe(CertificateHolder holder, bool isNew)
     {
-        var (file, remedy) = (FileOf(holder, "host.pem"), $"renew it with -Name '{holder.Name}' -Force");
+        var file = FileOf(holder, "host.pem");
+        var remedy = $"renew it with -Name '{holder.Name}' -Force (pgcluster: --name '{holder.Name}' --force)";
         using var certificate = Load(file, FileOf(holder, "host.key"), remedy);
         return holder.Hosts.Except(CertificateNames.Of(certificate), StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } missing
-            ? throw Refused($"{file} is not good for {missing}; {remedy}", file)
+            ? throw Refused($"{file} is not valid for {missing}; {remedy}", file)
             : new(holder.Name, holder.Role, holder.Hosts, Path.Combine(path, holder.Name), certificate.NotAfter, isNew);
     }
 
@@ -156,7 +158,7 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
-            throw Refused($"{file} cannot be used with {keyFile} ({e.Message}); {remedy}", file);
+            throw Refused($"could not load {file} with the key {keyFile} ({e.Message}); {remedy}", file);
         }
     }
 

@@ -19,7 +19,7 @@ internal sealed partial class ClusterConnection
         return found.State == NodeState.Unreachable
             ? throw new PgClusterException(Reason.AgentUnreachable, found.Evidence) { Target = node }
             : id is null || found.Job?.Id == id ? found.Job
-            : throw new PgClusterException(Reason.PlanStale, $"job {id} does not run on {node}. It may have ended") { Target = node };
+            : throw new PgClusterException(Reason.PlanStale, $"job {id} is not running on {node}; it may have finished") { Target = node };
     }
 
     /// <summary>See <see cref="Engine.Ports.INodeAgent.CancelJobAsync"/>.</summary>
@@ -34,7 +34,7 @@ internal sealed partial class ClusterConnection
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(
-                Reason.AgentUnreachable, $"the agent of {node} did not confirm the end of job {id}", e) { Target = node };
+                Reason.AgentUnreachable, $"the agent of {node} did not confirm that job {id} has stopped", e) { Target = node };
         }
     }
 }

@@ -20,7 +20,7 @@ internal sealed partial class ClusterConnection
 
     public async Task<IOperation> PrepareAsync(RestartRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new RestartOperation(cluster, request with { Nodes = request.Nodes?.Select(Named).ToArray() }),
-        needs: (ManagerCapability.ServerControl, "a restart of PostgreSQL"), cancellationToken);
+        needs: (ManagerCapability.ServerControl, "restarting PostgreSQL"), cancellationToken);
 
     public async Task<IOperation<NodeSuspension?>> PrepareAsync(NodeSuspensionRequest request, CancellationToken cancellationToken) =>
         await PlanAsync(
@@ -37,15 +37,15 @@ internal sealed partial class ClusterConnection
 
     public async Task<IOperation> PrepareAsync(AddNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new AddNodeOperation(cluster, _file, request),
-        needs: (ManagerCapability.Membership, "a change of members"), cancellationToken);
+        needs: (ManagerCapability.Membership, "adding a node"), cancellationToken);
 
     public async Task<IOperation> PrepareAsync(SetNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new SetNodeOperation(cluster, _file, request with { Name = Named(request.Name) }),
-        needs: (ManagerCapability.Membership, "a change of members"), cancellationToken);
+        needs: (ManagerCapability.Membership, "changing a node"), cancellationToken);
 
     public async Task<IOperation> PrepareAsync(RemoveNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new RemoveNodeOperation(cluster, _file, request with { Name = Named(request.Name) }),
-        needs: (ManagerCapability.Membership, "a change of members"), cancellationToken);
+        needs: (ManagerCapability.Membership, "removing a node"), cancellationToken);
 
     /// <summary>True once the cluster has been created or adopted.</summary>
     public async Task<bool> IsInitializedAsync(CancellationToken cancellationToken) =>

@@ -65,7 +65,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         get
         {
             var pooler = _sites.Last.Config.Poolers.OrderBy(p => p.Node.Length > 0).FirstOrDefault()
-                ?? throw new PgClusterException(Reason.PoolerNotFound, "the configuration has no pooler that clients could use");
+                ?? throw new PgClusterException(Reason.PoolerNotFound, "the configuration has no [[poolers]] entry to connect through");
             var password = PasswordFile.Find(
                 SecretFile.ReadLinesOrNone(_file.Postgres.PasswordFile), pooler.Host, pooler.Port, _file.Postgres.Database,
                 _file.Postgres.User);
@@ -135,7 +135,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         var view = await site.Observer.ObserveAsync(cancellationToken);
         return view.Store.HasQuorum
             ? DurabilityRule.Judge(view, site.Config, scope)
-            : throw new PgClusterException(Reason.StoreUnavailable, "etcd does not answer: which standbys commits wait for is not known");
+            : throw new PgClusterException(Reason.StoreUnavailable, "could not determine the synchronous standbys: etcd is unavailable");
     }
 
     /// <summary>Every node; one that does not answer is a row with a state.</summary>
@@ -367,8 +367,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         Require(ManagerCapability.ReplicationControl, "a role adjustment");
         var site = await _sites.NowAsync(cancellationToken);
         var leader = await _store.GetLeaderAsync(cancellationToken)
-            ?? throw new PgClusterException(
-                Reason.NoPrimary, "nobody leads, and without a leader there is nobody whose standbys could be chosen");
+            ?? throw new PgClusterException(Reason.NoPrimary, "cannot adjust the replication roles: the cluster has no leader");
         return await site.Peers.Node(leader.Node).AdjustRolesAsync(request, cancellationToken);
     }
 

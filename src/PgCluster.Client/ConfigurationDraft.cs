@@ -34,8 +34,8 @@ internal sealed record ConfigurationDraft
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>, <see cref="Reason.InvalidArgument"/>.</exception>
     public string Compose(IReadOnlyDictionary<string, string> options)
     {
-        var nodes = Nodes.Select(n => Place.Parse(n, "a node", 5432)).ToArray();
-        var poolers = Poolers?.Select(p => Place.Parse(p, "a pooler", 6432)).ToArray()
+        var nodes = Nodes.Select(n => Place.Parse(n, "node", 5432)).ToArray();
+        var poolers = Poolers?.Select(p => Place.Parse(p, "pooler", 6432)).ToArray()
             ?? [.. nodes.Select(n => new Place(n.Name, n.Host, 6432))];
 
         // Written as a file and read back: what is checked is what whoever uses the file will meet.
@@ -99,7 +99,7 @@ internal sealed record ConfigurationDraft
                 ? new Place(name ?? place.Host, place.Host, place.Port)
                 : throw new PgClusterException(
                     Reason.InvalidArgument,
-                    $"'{text}' is not {what}; expected name=host:port, name=host or a host, for example pg01=10.0.0.1:5432.")
+                    $"'{text}' is not a valid {what}; expected name=host:port, name=host or host, for example pg01=10.0.0.1:5432")
                 {
                     Target = text
                 };

@@ -38,7 +38,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     {
         if (Timeout < TimeSpan.FromSeconds(1) || Timeout > ReadinessWait.Longest)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"The timeout has to be between 1 second and 7 days, not {Timeout:c}.");
+            throw new PgClusterException(Reason.InvalidArgument, $"the timeout must be between 1 second and 7 days, not {Timeout:c}");
         }
 
         var nodes = await LeftAsync(cancellationToken);
@@ -59,18 +59,18 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             steps.AddRange(
             [
                 .. plan.Steps,
-                new(0, "work", "run the script block, without a time limit", name, 0, ""),
+                new(0, "work", "run the maintenance task, without a time limit", name, 0, ""),
                 new(
-                    0, "wait", $"wait until {name} {(WaitsForRestart ? "has restarted and " : "")}replicates again", name,
+                    0, "wait", $"wait until {name} {(WaitsForRestart ? "has restarted and " : "")}is replicating again", name,
                     Timeout.TotalSeconds, ""),
                 new(0, "resume", $"put {name} back into service, and wait until it is ready", name, Timeout.TotalSeconds, ""),
             ]);
         }
 
-        var moves = nodes is [.., { Role: NodeRole.Primary } primary] ? $", and move the primary away from {primary.Name}" : "";
+        var moves = nodes is [.., { Role: NodeRole.Primary } primary] ? $", with a planned failover from {primary.Name}" : "";
         return (
-            $"Take {string.Join(", then ", nodes.Select(n => n.Name))} of cluster '{cluster.Name}' out of service and back{moves}: "
-                + $"{Suspension.Why}",
+            $"Maintain {string.Join(", then ", nodes.Select(n => n.Name))} of cluster '{cluster.Name}', one node out of service at a time"
+            + $"{moves}: {Suspension.Why}",
             [.. steps.Select((step, i) => step with { Number = i + 1 })]);
     }
 
@@ -118,7 +118,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
 
                 if (meter?.LeftBehind is { } table)
                 {
-                    Warn($"The table {table} of the measurement could not be dropped.");
+                    Warn($"Could not drop the table {table} that the write gap measurement created.");
                 }
             }
         }
@@ -134,7 +134,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         {
             var agent = WaitsForRestart
                 ? await AgentOfAsync(name, cancellationToken)
-                    ?? throw new PgClusterException(Reason.AgentUnreachable, "its agent does not say when it started")
+                    ?? throw new PgClusterException(Reason.AgentUnreachable, $"could not read the start time of the agent of {name}")
                 : default;
             var drained = await DrainAsync(name, cancellationToken);
             result = result with
@@ -149,10 +149,14 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
                 var reason = drained.Outcome == OperationOutcome.NeedsOperator
                     ? Reason.NeedsOperator
                     : drained.ErrorReason ?? Reason.RolledBack;
-                throw new PgClusterException(reason, $"it was not drained: {drained.Error}") { Report = drained, Remedy = drained.Remedy };
+                throw new PgClusterException(reason, $"could not drain {name}: {drained.Error}")
+                {
+                    Report = drained,
+                    Remedy = drained.Remedy,
+                };
             }
 
-            Progress($"{name}: running the script block");
+            Progress($"{name}: running the maintenance task");
             result = result with { Output = await work(node) };
             if (WaitsForRestart)
             {
@@ -160,7 +164,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
                     name,
                     async () => await AgentOfAsync(name, cancellationToken) is { } now && now != agent
                         ? null
-                        : new(Reason.NodeNotReady, "its agent has not restarted"),
+                        : new(Reason.NodeNotReady, $"the agent of {name} has not restarted"),
                     cancellationToken);
             }
 
@@ -176,17 +180,17 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         }
         catch (OperationCanceledException) when (isOut)
         {
-            Warn($"The maintenance was stopped, and {name} stays out of service until Resume-PgClusterNode {name}.");
+            Warn($"The maintenance was cancelled. {name} stays out of service until you run {Resume(name)}.");
             throw;
         }
         catch (PgClusterException e)
         {
-            var untouched = _left.Count > 0 ? $" Not begun: {string.Join(", ", _left.Order(StringComparer.Ordinal))}." : "";
+            var untouched = _left.Count > 0 ? $" (not yet maintained: {string.Join(", ", _left.Order(StringComparer.Ordinal))})" : "";
             var message =
-                $"The maintenance of '{cluster.Name}' stopped at {name}{(isOut ? ", which stays out of service" : "")}: "
-                    + $"{e.Message.TrimEnd('.')}.{untouched}";
+                $"the maintenance of '{cluster.Name}' stopped at {name}{(isOut ? ", which stays out of service" : "")}: "
+                + $"{e.Message.TrimEnd('.')}{untouched}";
             var remedy = isOut
-                ? $"Repair {name}, run Resume-PgClusterNode {name}, then Invoke-PgMaintenance for the remaining nodes."
+                ? $"repair {name}, run {Resume(name)}, then repeat the maintenance for the remaining nodes"
                 : e.Remedy;
             return (result with { Error = e.Message },
                 new PgClusterException(e.Reason, message, e.InnerException) { Target = name, Report = e.Report, Remedy = remedy });
@@ -195,6 +199,8 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         Task WaitAsync(NodeCondition condition) =>
             cluster.WaitForNodesAsync([name], condition, Timeout, nodes => Progress(nodes[0].ToString()), cancellationToken);
     }
+
+    private static string Resume(string node) => $"Resume-PgClusterNode {node} (or pgcluster nodes resume {node})";
 
     private async Task<OperationReport> DrainAsync(string name, CancellationToken cancellationToken)
     {
@@ -208,7 +214,8 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         var report = await operation.RunAsync(null, cancellationToken);
         foreach (var session in operation.Details?.Sessions ?? [])
         {
-            Warn($"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}).");
+            Warn($"A session is still open on '{name}': pid {session.Pid}, user {session.User}, database {session.Database} "
+                + $"({session.Application}).");
         }
 
         return report;
@@ -220,10 +227,11 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         var nodes = (await cluster.GetNodesAsync(cancellationToken)).Where(n => _left.Contains(n.Name)).ToList();
         return nodes.Find(n => n.Suspended is not null) is { } suspended
             ? throw new PgClusterException(
-                Reason.PreflightFailed, $"The maintenance would put {suspended.Name} back into service, but it was {suspended.Suspended}")
+                Reason.PreflightFailed,
+                $"{suspended.Name} is out of service, and the maintenance would put it back into service; it was {suspended.Suspended}")
             {
                 Target = suspended.Name,
-                Remedy = $"Leave it out, or run Resume-PgClusterNode {suspended.Name} first.",
+                Remedy = $"omit {suspended.Name}, or first run {Resume(suspended.Name)}",
             }
             : [.. nodes.OrderBy(n => (n.Role == NodeRole.Primary, n.SyncState is SyncState.Sync or SyncState.Quorum))];
     }
@@ -243,7 +251,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             if (time.GetElapsedTime(began) >= Timeout)
             {
                 throw new PgClusterException(
-                    found.Reason, $"after {DurationText.Format(Timeout)}, {found.Message}") { Remedy = found.Remedy };
+                    found.Reason, $"timed out after {DurationText.Format(Timeout)}: {found.Message}") { Remedy = found.Remedy };
             }
 
             Progress($"{name}: {found.Message}");

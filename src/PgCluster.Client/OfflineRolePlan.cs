@@ -16,7 +16,7 @@ internal static class OfflineRolePlan
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"{path} cannot be read: {e.Message}", e) { Target = path };
+            throw new PgClusterException(Reason.InvalidArgument, $"could not read {path}: {e.Message}", e) { Target = path };
         }
         catch (PgClusterException e)
         {

@@ -57,7 +57,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
             if (!warned)
             {
                 warned = true;
-                warn($"etcd does not say who the primary is; it is asked again, and the servers are watched meanwhile: {e.Message}");
+                warn($"Could not read the primary from etcd; retrying, and probing the servers directly in the meantime: {e.Message}");
             }
         }
     }
@@ -168,12 +168,12 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
         try
         {
             var leader = (await store.GetLeaderAsync(cancellationToken))?.Node;
-            return (leader, leader is null ? "nobody leads" : $"{leader} leads");
+            return (leader, leader is null ? "there is no leader" : $"{leader} is the leader");
         }
         catch (PgClusterException e)
         {
-            // A split brain is worth telling also when etcd is gone.
-            return (null, $"etcd does not say who leads: {e.Message}");
+            // A split brain must be reported even when etcd is unavailable.
+            return (null, $"could not read the leader from etcd: {e.Message}");
         }
     }
 }

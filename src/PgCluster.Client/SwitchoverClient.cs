@@ -13,7 +13,8 @@ namespace PgCluster.Client;
 internal sealed class SwitchoverClient : IAsyncDisposable
 {
     private const string BothTakeWrites =
-        "a rollback has not reached its cutover, and the database that was left takes writes too -- if none is running, run it again";
+        "both databases accept writes, because a rollback has not reached its cutover -- if no rollback is running, "
+            + "run Start-PgSwitchover -Rollback again";
 
     private readonly SwitchoverLimits _limits;
     private readonly TimeProvider _time;
@@ -82,9 +83,9 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             {
                 case SwitchoverPointer.UseNextDb:
                     throw new PgClusterException(
-                        Reason.StaleDatabase, $"{Source} was switched over already: switchover state is use_next_db");
+                        Reason.StaleDatabase, $"{Source} has already been moved: its state is use_next_db");
                 case SwitchoverPointer.InProgress:
-                    throw new PgClusterException(Reason.SwitchoverNotReady, $"a switchover of {Source} is in progress");
+                    throw new PgClusterException(Reason.SwitchoverNotReady, $"a database move of {Source} is in progress");
                 default:
                     break;
             }
@@ -95,10 +96,9 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             {
                 throw new PgClusterException(
                     Reason.SwitchoverNotReady,
-                    $"{Source} still keeps its changes for the way back of switchover {earlier}: "
-                    + $"end that one with Complete-PgSwitchover first. "
-                    + $"If its other database is gone, drop the schema {SwitchoverObjects.Schema} here, and the slot and publication whose "
-                    + $"names end in {earlier:n}");
+                    $"{Source} still records changes for the reverse replication of database move {earlier}; "
+                        + "run Complete-PgSwitchover for that move first, or, if its other database no longer exists, "
+                        + $"drop the schema {SwitchoverObjects.Schema} and the slot and publication whose names end in {earlier:n}");
             }
 
             if (row is not null && _away.InterruptedIn(row) is { } before)
@@ -204,7 +204,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             LastError = flow is { Status: not CheckStatus.Passed } ? $"{flow.Evidence} -- {flow.Remedy}"
                 : source.IsOpenedEarly || target.IsOpenedEarly ? BothTakeWrites
                 : stopped.Count > 0
-                    ? $"an interrupted run did not restore this: {string.Join("; ", stopped)} -- ALTER SUBSCRIPTION … ENABLE"
+                    ? $"an interrupted run did not re-enable these: {string.Join("; ", stopped)} -- run ALTER SUBSCRIPTION … ENABLE"
                 : view.LastError,
             Progress = view.IsRunning ? progress : null,
             SourceVersion = sourceVersion,
@@ -242,8 +242,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             // A leader would say hello before it is refused, and the log would no longer say that the switchover is done.
             throw new PgClusterException(
                 Reason.StaleDatabase,
-                "the application was switched over already: Start-PgSwitchover -Rollback takes the way back, "
-                    + "Complete-PgSwitchover ends it");
+                "the cutover has already happened; run Start-PgSwitchover -Rollback to move back, "
+                    + "or Complete-PgSwitchover to finish the move");
         }
 
         await using (var leader = _away.NewLeader(source, target))
@@ -265,7 +265,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         if (!old.WasLeft || old.RunId is null || old.Defined is not { } definition)
         {
             throw new PgClusterException(
-                Reason.SwitchoverNotReady, "there is nothing to complete: neither database was switched away from");
+                Reason.SwitchoverNotReady, "there is no database move to complete: no cutover has happened between these databases");
         }
 
         await (old.IsOpenedEarly
@@ -316,7 +316,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         if (source.WasLeft && source.Defined is { Arrived: false, TargetId: { } id } run && id != target.DbId)
         {
             throw new PgClusterException(
-                Reason.SwitchoverNotReady, $"{Source} was not switched over to {Target}: give {run.Options.TargetUri} as the target");
+                Reason.SwitchoverNotReady, $"{Source} was not moved to {Target}; specify {run.Options.TargetUri} as the target");
         }
     }
 
@@ -341,7 +341,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         if (cluster is null && definition.Options.Stop == SwitchoverStop.Pooler)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, "clients are to be held back by the poolers of a cluster, and no cluster was given");
+                Reason.InvalidArgument, "this database move pauses the poolers of a cluster (-Stop Pooler), but no cluster was specified");
         }
 
         var options = definition.Options;
@@ -399,23 +399,23 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         PreflightCheck[] checks =
         [
             old.WasLeft
-                ? new("Switched", CheckStatus.Passed, $"{to} was switched over to {from}")
+                ? new("Switched", CheckStatus.Passed, $"{to} was moved to {from}")
                 : new(
-                    "Switched", CheckStatus.Failed, $"neither {from} nor {to} was switched away from",
-                    "a rollback is the way back of a switchover that has happened", Reason.SwitchoverNotReady),
+                    "Switched", CheckStatus.Failed, $"no cutover has happened between {from} and {to}",
+                    "a rollback is only possible after a cutover; check the state with Get-PgSwitchover", Reason.SwitchoverNotReady),
             lag is { } behind
                 ? new(
                     "WayBack", CheckStatus.Passed,
                     string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new(
-                    "WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}",
-                    "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own",
+                    "WayBack", CheckStatus.Failed, $"there is no reverse replication from {from} to {to}",
+                    "a rollback is not possible after Complete-PgSwitchover; start a new database move in the opposite direction",
                     Reason.SwitchoverNotReady),
             await way.IsRunningAsync(cancellationToken)
                 ? new(
-                    "SourceState", CheckStatus.Failed, $"another run holds its lock in {from}",
-                    "wait for it or stop it with Stop-PgSwitchover", Reason.LockHeld)
-                : new("SourceState", CheckStatus.Passed, "no switchover is under way"),
+                    "SourceState", CheckStatus.Failed, $"another run of this database move holds the lock in {from}",
+                    "wait for that run to finish, or cancel it with Stop-PgSwitchover", Reason.LockHeld)
+                : new("SourceState", CheckStatus.Passed, "no database move is in progress"),
             .. lag is null ? [] : await WayBack.CheckAsync(way, definition.Options, now.RunId!.Value, cancellationToken),
         ];
         var options = way.WithUris(definition.Options) with

@@ -75,8 +75,8 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
     private IEnumerable<PreflightCheck> CheckDistinct() =>
         _hosts.SelectMany(host => new[] { host.Name, host.Address }.Distinct()).Append(ClusterBlueprint.Operator)
             .CountBy(word => word, StringComparer.OrdinalIgnoreCase).Where(word => word.Value > 1).Take(1)
-            .Select(word => new PreflightCheck("HostsDistinct", CheckStatus.Failed, $"{word.Key} is used twice as a name or an address",
-                "name each host once, and give it a name of its own as name=host", Reason.InvalidArgument));
+            .Select(word => new PreflightCheck("HostsDistinct", CheckStatus.Failed, $"the name or address {word.Key} is used twice",
+                "list each host once, and use name=host to give it a unique name", Reason.InvalidArgument));
 
     private IEnumerable<PreflightCheck> CheckFolder()
     {
@@ -89,7 +89,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
                 && known.Nodes.Select(node => (node.Name, node.Host))
                     .SequenceEqual(_blueprint.Nodes.Select(node => (node.Name, node.Address)))))
         {
-            yield return new("SameCluster", CheckStatus.Failed, $"{Folder.ConfigFile} describes another cluster than these arguments",
+            yield return new("SameCluster", CheckStatus.Failed, $"{Folder.ConfigFile} already exists and does not match these arguments",
                 "repeat the arguments of the first run, or choose another folder with -Path", Reason.InvalidArgument);
         }
     }
@@ -119,13 +119,13 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
         if (request.Adopt)
         {
             HostStep(
-                "access", $"create the superuser {ClusterBlueprint.AgentRole}, and admit agents and poolers in pg_hba.conf", StepTimeout,
-                AdmitAsync);
+                "access", $"create the superuser {ClusterBlueprint.AgentRole} and add pg_hba.conf entries for agents and poolers",
+                StepTimeout, AdmitAsync);
         }
 
         HostStep("services", "configure and start etcd, PgBouncer and the agent (pgcluster host setup)", StepTimeout,
             (host, token) => Ssh(host.Target).RunAsync(HostScripts.Setup(host.Name), token));
-        Step("initialize", request.Adopt ? "take the servers under management, without a restart" : "create the primary and its standbys",
+        Step("initialize", request.Adopt ? "adopt the running servers without a restart" : "create the primary and its standbys",
             Names, InstallTimeout, token => ConnectedAsync(InitializeAsync, token));
         if (!request.Adopt)
         {
@@ -181,7 +181,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
         await Ssh(HostNamed(primary).Target).RunAsync(
             ServerScripts.CreateRole(port, role, "", Folder.PasswordOf(role)) + ServerScripts.GiveDatabase(port, request.Database, role),
             cancellationToken);
-        return $"its password is in {Folder.PasswordFile}";
+        return $"the password of {role} is in {Folder.PasswordFile}";
     }
 
     /// <summary>Some warnings of a cluster that has just started end within seconds.</summary>
@@ -196,7 +196,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
                 ?? (Time.GetElapsedTime(began) < WarningsSettle && Warnings is [var warning, ..] ? warning : null);
             return open is null ? null : new PgClusterException(open.Reason, open.InOneLine());
         }, cancellationToken);
-        return Warnings.Count == 0 ? "no warning" : $"warnings: {string.Join(", ", Warnings.Select(check => check.Name))}";
+        return Warnings.Count == 0 ? "no warnings" : $"warnings: {string.Join(", ", Warnings.Select(check => check.Name))}";
     }
 
     private async Task<string> ConnectedAsync(

@@ -23,12 +23,13 @@ internal sealed record ClusterSetupRequest(
     public void Verify()
     {
         var error = Array.Find([Name, Database], name => !SshTarget.IsName(name) || name == "pgbouncer") is { } odd
-                ? $"'{odd}' cannot name a cluster or its database; expected up to 63 letters, digits, '.', '-' and '_', and not pgbouncer"
+                ? $"'{odd}' is not a valid cluster or database name; expected up to 63 letters, digits, '.', '-' and '_' "
+                    + "(pgbouncer is reserved)"
             : AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong
                 ? $"'{wrong}' is not an address or a network; expected, for example, 10.0.0.0/24"
             : Nodes.Count < 3
-                ? $"the cluster has {Nodes.Count} hosts, and etcd needs three to survive the loss of one; "
-                    + $"add hosts, or set the cluster up by hand"
+                ? $"at least 3 hosts are required for etcd to survive the loss of one, but {Nodes.Count} were given; "
+                    + "add hosts, or set up the cluster manually"
             : null;
         if (error is not null)
         {

@@ -81,7 +81,7 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
     /// <summary>The error of an operation that ran as a step of this one; null when it succeeded.</summary>
     protected static PgClusterException? ErrorOf(OperationReport report) => report.Outcome == OperationOutcome.Succeeded
         ? null
-        : new PgClusterException(report.ErrorReason ?? Reason.RolledBack, report.Error ?? $"{report.Kind} ended as {report.Outcome}")
+        : new PgClusterException(report.ErrorReason ?? Reason.RolledBack, report.Error ?? $"{report.Kind} had the outcome {report.Outcome}")
             {
                 Remedy = report.Remedy,
             };
@@ -92,7 +92,7 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
         return report.Error is null ? report : report with
         {
             Outcome = OperationOutcome.NeedsOperator,
-            Error = $"{report.Error.TrimEnd('.')}. Run the same command again to continue",
+            Error = $"{report.Error.TrimEnd('.')}; run the same command again to continue",
         };
     }
 

@@ -32,7 +32,7 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                "-Install needs the cluster's CAs; connect with the cluster.toml in the folder that New-PgCluster has created");
+                "-Install requires the cluster's CA keys; connect with the cluster.toml in the folder that New-PgCluster created");
         }
 
         var checks = await CheckAsync(SshTarget.Parse($"{request.Name}={request.Host}"), cancellationToken);
@@ -73,7 +73,8 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         if (data != server.DataDirectory && _node.ConfigFile is not null)
         {
             checks.Add(new(
-                "SameLayout", CheckStatus.Failed, $"the host gets a copy of {_node.ConfigFile}, which names {server.DataDirectory}",
+                "SameLayout", CheckStatus.Failed,
+                $"the new host receives the primary's {_node.ConfigFile}, which sets the data directory to {server.DataDirectory}",
                 "omit -DataDirectory", Reason.InvalidArgument));
         }
 
@@ -89,15 +90,16 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
             InstallTimeout,
             token => InstallAsync(_host, _needs, token));
         Add(
-            "access", $"admit {_node.Address} in pg_hba.conf", members, StepTimeout,
+            "access", $"add pg_hba.conf entries for {_node.Address}", members, StepTimeout,
             token => AtOnce.EachAsync(members, name => AdmitAsync(name, token)));
-        Add("member", $"make {request.Name} a member", _isMember ? [] : host, StepTimeout, JoinAsync);
+        Add("member", $"add {request.Name} to the cluster's members", _isMember ? [] : host, StepTimeout, JoinAsync);
         Add(
             "files", $"add {request.Name} to {Folder.ConfigFile}, and copy the configuration, certificates and passwords", host,
             StepTimeout, CopyAsync);
         Add("services", "start the agent (pgcluster host setup)", host, StepTimeout,
             token => Ssh(_host.Target).RunAsync(HostScripts.Setup(request.Name), token));
-        Add("stream", $"wait until {request.Name} has a base backup and streams", request.Wait ? host : [], request.Timeout + StepTimeout,
+        Add("stream", $"wait until {request.Name} has taken a base backup and is streaming", request.Wait ? host : [],
+            request.Timeout + StepTimeout,
             token => cluster.WaitForNodesAsync(host, NodeCondition.Ready, request.Timeout, null, token));
 
         void Add(string name, string text, string[] nodes, TimeSpan timeout, Func<CancellationToken, Task> action) =>

@@ -18,7 +18,7 @@ internal sealed class Chart(double from, double to)
 
     public void Row(string name, string value, IEnumerable<Html> bars, string style = "")
     {
-        var band = Band is var (start, end) ? Bar(start, end, "waiting", "clients wait", 1) : default;
+        var band = Band is var (start, end) ? Bar(start, end, "waiting", "clients paused", 1) : default;
         var mark = Mark is { } at && Shows(at, at) ? Html.Of($"<line x1='{X(at):0.##}%' x2='{X(at):0.##}%' y2='100%'/>") : default;
         var picture = Html.Of($"<svg role='img' aria-label='{name}'>{band}{bars}{mark}</svg>");
         _rows.Add(Html.Of($"<div class='row {style}'><span>{name}</span>{picture}<span>{value}</span></div>\n"));

@@ -32,27 +32,28 @@ internal sealed record ClusterPicture(
         List<Line> lines = [headline];
         if (Summary?.Suspension is { } suspension)
         {
-            headline.Note("failover SUSPENDED", Tone.Warn);
-            lines.Add(Line.Of(Invariant($"suspended until {suspension.Until:u} by {suspension.Owner}: {suspension.Why}"), Tone.Warn));
+            headline.Note("MAINTENANCE MODE", Tone.Warn);
+            lines.Add(Line.Of(
+                Invariant($"automatic failover suspended until {suspension.Until:u} by {suspension.Owner}: {suspension.Why}"), Tone.Warn));
         }
         else if (Summary is { Quorum: true })
         {
             var mode = Enum.TryParse<ClusterManager>(Summary.Manager, true, out var manager) && !manager.Has(ManagerCapability.Elections)
                 ? $"by {manager}"
-                : Summary.Automatic ? "automatic" : "by hand";
-            headline.Note($"failover {mode}").Note(Election?.Winner is { } next ? $"next {next}" : null);
+                : Summary.Automatic ? "automatic" : "manual";
+            headline.Note($"failover {mode}").Note(Election?.Winner is { } next ? $"candidate {next}" : null);
         }
 
         if (Summary?.LockHolder is { } holder)
         {
-            lines.Add(Line.Of($"locked by {holder}", Tone.Warn));
+            lines.Add(Line.Of($"cluster lock held by {holder}", Tone.Warn));
         }
 
         lines.AddRange([new(), .. TopologyTree.Draw(Nodes, Poolers, Election?.Winner, trend)]);
         if (Election is { Suspended: false } and ({ Winner: null } or { Vouched: false }))
         {
             lines.AddRange(new Line(), Line.Of(
-                Election.Winner is { } winner ? $"{winner} may lack the latest commits" : $"nobody is next in line: {Election.Evidence}",
+                Election.Winner is { } winner ? $"{winner} may lack the latest commits" : $"no failover candidate: {Election.Evidence}",
                 Tone.Warn));
         }
 

@@ -35,7 +35,7 @@ internal sealed class ClusterReport
     /// <summary>Checks a cluster now. One that does not answer has failed.</summary>
     public async Task AddCheckAsync(ClusterConnection cluster, CancellationToken cancellationToken)
     {
-        var title = $"Check of {cluster.Name}";
+        var title = $"Health check of {cluster.Name}";
         try
         {
             var checks = cluster.CheckAsync(cancellationToken);
@@ -60,7 +60,8 @@ internal sealed class ClusterReport
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                Invariant($"there can be no history of {from:yyyy-MM}: give a month that has begun in UTC, such as {now:yyyy-MM}"));
+                Invariant(
+                    $"there is no history for {from:yyyy-MM}; specify the current month (UTC) or an earlier one, such as {now:yyyy-MM}"));
         }
 
         var history = await cluster.GetHistoryAsync(cancellationToken);
@@ -107,7 +108,7 @@ internal sealed class ClusterReport
     {
         var worst = checks.Max(c => c.Status);
         var figures = Figures(
-            Faults(Count(CheckStatus.Failed), "failed"), Faults(Count(CheckStatus.Warning), "with a warning", Tone.Warn),
+            Faults(Count(CheckStatus.Failed), "failed"), Faults(Count(CheckStatus.Warning), "warnings", Tone.Warn),
             Figure(Count(CheckStatus.Passed), "passed"));
         return new(title, Of($"{Heading(title, worst.ToString(), Words.ToneOf(worst))}{figures}{Checks(checks)}{topology}"), worst);
 

@@ -19,16 +19,16 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
     public Html Draw(string title, bool isCut) => Of($"""
         <h1>{title}</h1>
         <p class='Faint'>{from:u} to {to:u}</p>
-        {(isCut ? Finding(Tone.Warn, "Incomplete", Invariant($"The history keeps {history.Count} entries and reaches back to {history.Min(r => r.StartedAt):u} only.")) : default)}
+        {(isCut ? Finding(Tone.Warn, "Incomplete", Invariant($"The history keeps only the latest {history.Count} entries. The oldest is from {history.Min(r => r.StartedAt):u}.")) : default)}
         {Figures(
             Figure(_within.Count, "operations"),
             Figure(_within.Count(r => MovesPrimary(r) && !r.Forced), "planned failovers"),
             Faults(_within.Count(r => MovesPrimary(r) && r.Forced), "unplanned failovers", Tone.Warn),
-            Figure(Time(Pauses.Sum(r => r.PausedSeconds ?? 0)), "of planned pauses"),
+            Figure(Time(Pauses.Sum(r => r.PausedSeconds ?? 0)), "total planned pause time"),
             Faults(_within.Count(r => r.Outcome != OperationOutcome.Succeeded), "did not succeed"))}
         {Primaries()}
         {PauseBars()}
-        {If(_within.Count > 0, $"<h2>Operations</h2><div class='wide'><table><thead><tr><th>Started<th>Kind<th>Outcome<th>Of<th>Took<th>Why<tbody>{_within.Select(Row)}</table></div>")}
+        {If(_within.Count > 0, $"<h2>Operations</h2><div class='wide'><table><thead><tr><th>Started<th>Kind<th>Outcome<th>Subject<th>Duration<th>Reason<tbody>{_within.Select(Row)}</table></div>")}
         """);
 
     private static bool MovesPrimary(OperationReport report) =>
@@ -63,7 +63,7 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
         }
 
         var drawn = chart.Draw(at => Day(from.AddSeconds(at)), ("primary", "primary"), ("changing", "primary after an unplanned failover"));
-        return If(terms.Count > 0, $"<h2>Who was the primary</h2>{drawn}");
+        return If(terms.Count > 0, $"<h2>Primary over time</h2>{drawn}");
 
         double At(OperationReport report) => (report.StartedAt - from).TotalSeconds;
     }
@@ -80,6 +80,6 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
                 [chart.Bar(0, seconds, one.Outcome == OperationOutcome.Succeeded ? "step" : "failed", $"{one.Kind} {one.Why}")]);
         }
 
-        return If(latest.Count > 0, $"<h2>The latest planned pauses of clients</h2>{chart.Draw(Time)}");
+        return If(latest.Count > 0, $"<h2>Latest planned client pauses</h2>{chart.Draw(Time)}");
     }
 }

@@ -57,6 +57,14 @@ internal static class Words
     public static Tone ToneOf(OperationOutcome outcome) =>
         outcome switch { OperationOutcome.Succeeded => Tone.Good, OperationOutcome.RolledBack => Tone.Warn, _ => Tone.Bad };
 
+    /// <summary>An operation kind as the start of a heading.</summary>
+    public static string Title(string kind) => kind switch
+    {
+        OperationKinds.Takeover => "Automatic failover",
+        OperationKinds.Handover => "Drain of a node",
+        _ => string.Concat(kind.Select((c, at) => at == 0 ? char.ToUpperInvariant(c) : c)),
+    };
+
     public static string Subject(OperationReport report) =>
         report.NewPrimary is { } next && next != report.OldPrimary ? $"{report.OldPrimary ?? "nobody"} → {next}" : report.Node ?? "";
 }

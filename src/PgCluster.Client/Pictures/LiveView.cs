@@ -12,7 +12,8 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
 
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly TimeSpan _interval = interval is { TotalSeconds: < 0.2 or > 3600 } wrong
-        ? throw new PgClusterException(Reason.InvalidArgument, $"the interval is {DurationText.Format(wrong)}: give one from 200ms to 1h")
+        ? throw new PgClusterException(
+            Reason.InvalidArgument, $"the interval must be between 200ms and 1h, not {DurationText.Format(wrong)}")
         : interval ?? TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<string, long[]> _lags = [];
@@ -43,7 +44,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
     /// <summary>Never waits for the cluster: keys have to work while it is silent.</summary>
     private async Task DrawAsync(Screen screen, CancellationToken token)
     {
-        List<Line> picture = [Line.Of(cluster.Name, Tone.Strong).Note("asking…", Tone.Faint)];
+        List<Line> picture = [Line.Of(cluster.Name, Tone.Strong).Note("loading…", Tone.Faint)];
         Task<List<Line>>? looking = OrErrorAsync(LookAsync(token));
         (string Title, Task<List<Line>>? Lines) pane = ("events", null);
         var (seen, told) = (_time.GetTimestamp(), _events);
@@ -58,7 +59,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
                 _ when pane.Lines is { IsCompleted: false } => pane,
                 'c' => ($"checks at {clock}", OrErrorAsync(ChecksAsync(token))),
                 'h' => ($"history at {clock}", OrErrorAsync(HistoryAsync(token))),
-                'f' => ($"what a failover would do at {clock}", OrErrorAsync(PlanAsync(token))),
+                'f' => ($"failover plan at {clock}", OrErrorAsync(PlanAsync(token))),
                 _ => pane,
             };
             if (looking is { IsCompleted: true })
@@ -73,7 +74,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
             var age = _time.GetElapsedTime(seen);
             List<Line> below = pane.Lines is null ? [.. _events]
                 : pane.Lines.IsCompleted ? await pane.Lines
-                : [Line.Of("asking…", Tone.Faint)];
+                : [Line.Of("loading…", Tone.Faint)];
             screen.Show(
                 [.. picture, new(), Line.Of($"── {pane.Title} ".PadRight(screen.Width, '─'), Tone.Faint), .. below],
                 Line.Of(clock).Note(age > _interval + TimeSpan.FromSeconds(2) ? $"{(int)age.TotalSeconds} s old" : null, Tone.Warn)
@@ -123,7 +124,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
             {
                 if (!isLost)
                 {
-                    Tell(Line.Of(Clock(_time.GetUtcNow()), Tone.Faint).Note($"no events: {e.Message}", Tone.Bad));
+                    Tell(Line.Of(Clock(_time.GetUtcNow()), Tone.Faint).Note($"could not watch events: {e.Message}", Tone.Bad));
                 }
 
                 isLost = true;
@@ -151,7 +152,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
         return
         [
             plan.Steps.Count == 0
-                ? Line.Of("It would be refused.", Tone.Bad)
+                ? Line.Of("A planned failover would be refused.", Tone.Bad)
                 : Line.Of($"{plan.From} → {plan.To}", Tone.Strong).Note("To run it: Invoke-PgFailover, or pgcluster failover"),
             .. Checks(plan.Checks.Where(c => c.Status != CheckStatus.Passed)),
             .. plan.Steps.Select(s => Line.Of(s.Name.PadRight(10), Tone.Info).Note(s.Description)),

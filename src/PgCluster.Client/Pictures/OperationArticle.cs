@@ -10,10 +10,7 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
 
     private readonly OperationTimeline _timeline = new(report);
 
-    public string Title =>
-        _timeline.IsDatabaseMove
-            ? "Database move"
-            : $"{string.Concat(report.Kind.Select((c, at) => at == 0 ? char.ToUpperInvariant(c) : c))} of {report.Cluster}";
+    public string Title => _timeline.IsDatabaseMove ? "Database move" : $"{Words.Title(report.Kind)} of {report.Cluster}";
 
     public Html Draw() => Of($"""
         {Heading(Title, report.Outcome.ToString(), Words.ToneOf(report.Outcome))}
@@ -21,15 +18,15 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
         {Figures(
             Figure(report.PausedSeconds is { } paused ? Time(paused) : null, "clients paused"),
             Figure((writes?.WriteGapMs / 1000 ?? report.WriteGapSeconds) is { } gap ? Time(gap) : null, "longest write gap"),
-            Figure(Time(report.DurationSeconds), report.Forced ? "without the outage before it" : "in all"),
+            Figure(Time(report.DurationSeconds), report.Forced ? "duration, excluding the preceding outage" : "total duration"),
             Faults(writes?.ClientErrors, "client errors"),
             Faults(writes?.LostCommits, "commits lost"),
-            Faults(writes?.DoubledCommits, "commits doubled"))}
+            Faults(writes?.DoubledCommits, "commits duplicated"))}
         {(report.Error is { } error ? Finding(Tone.Bad, $"{report.ErrorReason}", error) : default)}
         {Timelines()}
         {Topology()}
         {(report.Plan is { Checks.Count: > 0 } plan ? Of($"<h2>Preflight</h2>{Checks(plan.Checks)}") : default)}
-        {If(report.Steps.Count > 0, $"<h2>Steps</h2><div class='wide'><table><thead><tr><th>Step<th>At<th>Took<th>Node<th>Detail<tbody>{report.Steps.Select(Row)}</table></div>")}
+        {If(report.Steps.Count > 0, $"<h2>Steps</h2><div class='wide'><table><thead><tr><th>Step<th>Start<th>Duration<th>Node<th>Detail<tbody>{report.Steps.Select(Row)}</table></div>")}
         <p class='Faint'>Operation {report.Id}</p>
         """);
 
@@ -88,14 +85,14 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
 
         var keys = lanes.SelectMany(l => l.Roles).Select(r => (r.Role, Name(r.Role))).Distinct();
         keys = chart.Mark is null ? keys : keys.Prepend(("mark", "point of no return"));
-        return chart.Draw(at => Time(at - from), chart.Band is null ? keys : keys.Prepend(("waiting", "clients wait")));
+        return chart.Draw(at => Time(at - from), chart.Band is null ? keys : keys.Prepend(("waiting", "clients paused")));
     }
 
     private string Name(string role) => (role, _timeline.IsDatabaseMove) switch
     {
-        ("primary", true) => "in charge",
-        ("standby", true) => "the copy",
-        ("down", _) => "takes no writes",
+        ("primary", true) => "active",
+        ("standby", true) => "replica",
+        ("down", _) => "not accepting writes",
         _ => role,
     };
 

@@ -43,7 +43,7 @@ internal static class RoleLanes
 
         if (isMove)
         {
-            return [("moved from", old), ("moved to", next)];
+            return [("old database", old), ("new database", next)];
         }
 
         var target = report.Plan?.To ?? report.NewPrimary;

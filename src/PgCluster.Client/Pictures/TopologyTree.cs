@@ -58,7 +58,7 @@ internal static class TopologyTree
                 .Note(node.Suspended is null ? null : "out of service", Tone.Warn)
                 .Note(node.PendingRestart ? "restart pending" : null, Tone.Warn)
                 .Note(trend?.Invoke(node), Tone.Info)
-                .Note(node.Name == next ? "next in line" : null, Tone.Good);
+                .Note(node.Name == next ? "failover candidate" : null, Tone.Good);
         }
 
         Line OfPooler(string branch, PoolerInfo pooler)
@@ -68,7 +68,7 @@ internal static class TopologyTree
                 .Note(pooler.State == PoolerState.Active ? null : pooler.State.ToString(), tone)
                 .Note(tone == Tone.Bad || pooler.IsPgcm ? null : $"{pooler.Clients} client{(pooler.Clients == 1 ? "" : "s")}")
                 .Note(pooler.ClientsWaiting > 0 ? $"{pooler.ClientsWaiting} waiting" : null, Tone.Warn)
-                .Note(branch.Length == 0 && pooler.PointsTo is { } target ? $"leads to {target}" : null, Tone.Warn);
+                .Note(branch.Length == 0 && pooler.PointsTo is { } target ? $"points to {target}" : null, Tone.Warn);
         }
     }
 

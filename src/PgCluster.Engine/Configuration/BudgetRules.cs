@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>
-/// Which time budget has to fit into which. Each rule is there because of what happens to clients when it does not hold.
+/// Which timeouts must be shorter than which, each with the consequence of breaking the rule.
 /// </summary>
 internal static class BudgetRules
 {
@@ -23,18 +23,22 @@ internal static class BudgetRules
 
     static readonly Rule[] Rules =
     [
-        new([ConnectTimeout], HealthCheckTimeout, "or a server that does not answer looks like an agent that is gone"),
-        new([PauseTimeout], MigrateTimeout, "or pausing alone may take as long as the whole move"),
-        new([PauseTimeout, MigrateTimeout], PauseExpiry, "or poolers resume towards a primary that is not there yet"),
-        new([PauseExpiry], LockTtl, "or somebody else may begin while poolers are still paused"),
-        new([EtcdTimeout], StateTtl, "or one slow request makes a living agent look dead"),
-        new([ProbeInterval], LeaderTtl, "or a leader is replaced before its agent has looked at its server"),
-        new([HealthInterval, ProbeTimeout], HealthFailoverTimeout, "or what was seen of a healthy node expires before the next look"),
-        new([EtcdTimeout], HealthFailoverTimeout, "or one slow request makes every node look unhealthy"),
-        new([HealthFailoverTimeout], ObserverTimeout, "or an observer loses its vote before its word does"),
+        new([ConnectTimeout], HealthCheckTimeout, "an unresponsive server is mistaken for an unreachable agent"),
+        new([PauseTimeout], MigrateTimeout, "the pause alone can take as long as the promotion is allowed to"),
+        new([PauseTimeout, MigrateTimeout], PauseExpiry, "poolers can resume before the new primary is ready"),
+        new([PauseExpiry], LockTtl, "another operation can start while poolers are still paused"),
+        new([EtcdTimeout], StateTtl, "one slow etcd request can expire the state of a running agent"),
+        new([ProbeInterval], LeaderTtl, "the leader lease can expire between two probes"),
+        new([HealthInterval, ProbeTimeout], HealthFailoverTimeout, "a healthy node is reported as unhealthy between two probes"),
+        new([EtcdTimeout], HealthFailoverTimeout, "one slow etcd request can mark every node as unhealthy"),
+        new([HealthFailoverTimeout], ObserverTimeout, "an observer loses its vote while its last report is still valid"),
     ];
 
-    /// <summary>The rules this configuration breaks; empty when every budget nests.</summary>
+    /// <summary>The rules as option paths, for the reference.</summary>
+    public static IEnumerable<(IEnumerable<string> Sum, string Limit, string Otherwise)> All =>
+        Rules.Select(rule => (rule.Inner.Select(inner => inner.Path), rule.Outer.Path, rule.Otherwise));
+
+    /// <summary>The rules that this configuration breaks.</summary>
     /// <param name="config">Values that are each in range.</param>
     public static IReadOnlyList<ConfigViolation> Check(ClusterConfig config) =>
         [.. Rules.Select(rule => rule.Check(config)).OfType<ConfigViolation>()];
@@ -56,10 +60,10 @@ internal static class BudgetRules
             }
 
             var left = string.Join(" + ", Inner.Select(budget => budget.Show(config)));
-            var sum = Inner.Count > 1 ? $", together {DurationText.Format(inner)}," : "";
+            var sum = Inner.Count > 1 ? $" = {DurationText.Format(inner)}" : "";
             return new(
                 [.. Inner.Select(budget => budget.Path), Outer.Path],
-                $"{left}{sum} must be less than {Outer.Show(config)}, {Otherwise}");
+                $"{left}{sum} must be less than {Outer.Show(config)}; otherwise {Otherwise}");
         }
     }
 }

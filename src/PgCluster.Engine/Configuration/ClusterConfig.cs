@@ -61,7 +61,7 @@ internal sealed record ClusterConfig
 
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, with the names that there are.</exception>
     public NodeConfig Node(string name) => Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
-        Reason.NodeNotFound, $"no node is named {name}; there are {string.Join(", ", Nodes.Select(n => n.Name))}") { Target = name };
+        Reason.NodeNotFound, $"no node is named {name}; the nodes are {string.Join(", ", Nodes.Select(n => n.Name))}") { Target = name };
 
     /// <summary>The name of the node that somebody means: PG01 is pg01. What was typed where there is no such node.</summary>
     /// <param name="typed">The name as it was typed.</param>

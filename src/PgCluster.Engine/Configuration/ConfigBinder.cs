@@ -63,7 +63,7 @@ internal static class ConfigBinder
             context.Refuse(
                 $"{path}.keeper",
                 context.Origins[path],
-                $"{path}.keeper is missing; expected host:port, or {path}.node when it stands beside one");
+                $"{path}.keeper is missing; expected host:port of the pooler's proxy, or {path}.node if the pooler runs on a node");
         }
 
         return config.Nodes.FirstOrDefault(node => node.Name == pooler.Node) is { } beside ? pooler with { Keeper = beside.Agent } : pooler;
@@ -109,7 +109,7 @@ internal static class ConfigBinder
 
     static string UnknownName(string what, string name, string sectionName, IEnumerable<string> known) =>
         ConfigSchema.Sections.FirstOrDefault(section => section.Name == sectionName) is { IsArray: true } section
-            ? $"unknown {what}; options of {section.Header} can only stand in the file"
+            ? $"unknown {what}; options of {section.Header} can only be set in the configuration file"
             : $"unknown {what}; " + (Suggestion.For(name, known) is { } near ? $"did you mean {near}?" : "expected the name of an option");
 }
 

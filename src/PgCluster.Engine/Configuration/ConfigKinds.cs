@@ -18,10 +18,10 @@ static class ConfigKinds
         text => text);
 
     public static ConfigKind<string> Text { get; } = new TextKind<string>(
-        "text", "a string without control characters", (text, _) => new(text), text => text);
+        "string", "a string without control characters", (text, _) => new(text), text => text);
 
     public static ConfigKind<string> NonEmptyText { get; } = new TextKind<string>(
-        "text", "a string that is not empty and has no control characters", (text, _) => text.Length > 0 ? new(text) : null, text => text);
+        "string", "a non-empty string without control characters", (text, _) => text.Length > 0 ? new(text) : null, text => text);
 
     public static ConfigKind<string> OptionalPath { get; } = new TextKind<string>(
         "path", "a path, or an empty string for none", (text, directory) => new(FullPath(text, directory)), text => text);
@@ -46,37 +46,37 @@ static class ConfigKinds
 
     public static ConfigKind<string> KeyPrefix { get; } = new TextKind<string>(
         "key prefix",
-        "a key that begins with / and does not end with one, or an empty string for no prefix",
+        "a key that begins with / and does not end with /, or an empty string for no prefix",
         (text, _) => text.Length == 0 || IsKey(text) ? new(text) : null,
         text => text);
 
     public static ConfigKind<string> Key { get; } = new TextKind<string>(
-        "key", "a key that begins with / and does not end with one", (text, _) => IsKey(text) ? new(text) : null, text => text);
+        "key", "a key that begins with / and does not end with /", (text, _) => IsKey(text) ? new(text) : null, text => text);
 
     public static ConfigKind<string> XPath { get; } = new TextKind<string>(
-        "XPath", "an XPath 1.0 that selects elements such as \"//node[...]\", or an empty string for none",
+        "XPath", "an XPath 1.0 expression that selects elements, such as \"//node[...]\", or an empty string for none",
         (text, _) => IsXPath(text) ? new(text) : null, text => text);
 
     public static ConfigKind<ConfigList<string>> Endpoints { get; } = new ListKind<string>(
         new TextKind<string>("URL", "a URL", (text, _) => Endpoint(text), text => text),
         "URLs",
-        "one or more different URLs such as [\"http://127.0.0.1:2379\"]: http or https, a host, and nothing behind the port");
+        "one or more distinct http or https URLs without a path, such as [\"http://127.0.0.1:2379\"]");
 
     public static ConfigKind<ConfigList<string>> CommandLine { get; } = new CommandLineKind();
 
     public static ConfigKind<ConfigList<string>> CertificateNames { get; } = new NamesKind(
-        "names", "different names such as [\"ann\", \"backup.example.org\"], without control characters, or an empty array",
+        "names", "distinct names such as [\"ann\", \"backup.example.org\"], without control characters, or an empty array",
         name => name.Length > 0);
 
     public static ConfigKind<ConfigList<string>> SlotNames { get; } = new NamesKind(
         "slot names",
-        "different slot names such as [\"barman\"], of up to 63 lower-case letters, digits and underscores and not beginning with "
-            + "pgcluster_, or an empty array",
+        "distinct slot names such as [\"barman\"] (at most 63 lower-case letters, digits and underscores, without the prefix "
+            + "pgcluster_), or an empty array",
         name => name.Length is > 0 and < 64 && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c == '_')
             && !name.StartsWith("pgcluster_", StringComparison.Ordinal));
 
     public static ConfigKind<ConfigList<string>> Networks { get; } = new NamesKind(
-        "addresses", "different IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array",
+        "addresses", "distinct IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array",
         text => HostPort.NetworkOf(text) is not null);
 
     public static ConfigKind<bool> TrueOrFalse { get; } = new BooleanKind();
@@ -103,8 +103,8 @@ static class ConfigKinds
 
     public static ConfigKind<TimeSpan> Duration(TimeSpan? atLeast = null) => new TextKind<TimeSpan>(
         "duration",
-        "a duration with its unit such as \"500ms\", \"5s\" or \"1m30s\", "
-            + (atLeast is { } least ? $"from {DurationText.Format(least)}" : "more than 0 and")
+        "a duration with a unit, such as \"500ms\", \"5s\" or \"1m30s\", "
+            + (atLeast is { } least ? $"from {DurationText.Format(least)}" : "greater than 0 and")
             + (atLeast is null ? " at most " : " to ") + DurationText.Format(LongestDuration),
         (text, _) => DurationText.TryParse(text) is { } duration
             && (atLeast is { } minimum ? duration >= minimum : duration > TimeSpan.Zero)
@@ -154,13 +154,13 @@ static class ConfigKinds
     {
         if (!Uri.TryCreate(text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
         {
-            // What does not parse may hold a password all the same.
-            return text.Contains('@', StringComparison.Ordinal) ? new("", "a URL", "a text that may hold credentials") : null;
+            // A malformed URL may still contain a password.
+            return text.Contains('@', StringComparison.Ordinal) ? new("", "a URL", "a string that may contain credentials") : null;
         }
 
         if (url.UserInfo.Length > 0)
         {
-            return new("", "a URL", "a URL with credentials in it (etcd.user and etcd.password_file are for those)");
+            return new("", "a URL", "a URL that contains credentials (use etcd.user and etcd.password_file)");
         }
 
         return url.PathAndQuery == "/" && url.Fragment.Length == 0 && HostPort.IsPort(url.Port) && HostPort.IsHost(url.IdnHost)

@@ -35,7 +35,7 @@ internal abstract class ConfigOption
     /// <summary>The flag that sets it, with its dashes; null inside an array of tables.</summary>
     public string? Flag { get; }
 
-    /// <summary>What it is for: one sentence.</summary>
+    /// <summary>The description, in whole sentences.</summary>
     public string Help { get; }
 
     /// <summary>What the value is, in a word or two: duration, bytes, path.</summary>
@@ -122,7 +122,7 @@ sealed class ConfigOption<TSection, TValue>(
 
         if (!found && fallback.Text is null)
         {
-            var elsewhere = IsInArray ? "" : $", in the file, as {EnvironmentVariable} or as {Flag}";
+            var elsewhere = IsInArray ? "" : $" (set it in the configuration file, with {EnvironmentVariable} or with {Flag})";
             context.Refuse(path, table, $"{path} is missing; expected {kind.Expected}{elsewhere}");
         }
 
@@ -153,5 +153,5 @@ sealed class ConfigOption<TSection, TValue>(
         _ => "a date or time",
     };
 
-    static string Describe(string text) => text.Length > 80 ? $"a text of {text.Length} characters" : TomlText.Quote(text);
+    static string Describe(string text) => text.Length > 80 ? $"a string of {text.Length} characters" : TomlText.Quote(text);
 }

@@ -46,7 +46,8 @@ internal static class ConfigRules
             var all = options.Length == 2 ? "both" : "all of them";
             yield return new(
                 [.. options.Select(option => option.Path)],
-                $"{string.Join(" and ", given)} without {string.Join(" and ", missing)}; expected {all} or none");
+                $"{string.Join(" and ", given)} {(given.Count == 1 ? "is" : "are")} set without {string.Join(" and ", missing)}; "
+                    + $"set {all} or none");
         }
     }
 
@@ -56,26 +57,26 @@ internal static class ConfigRules
         {
             yield return new(
                 ["tls.operators", "tls.ca_file"],
-                "tls.operators without tls.ca_file; expected the certificates by whose names operators are known");
+                "tls.operators is set without tls.ca_file; operators are identified by their certificates, so configure [tls]");
         }
 
         foreach (var name in tls.DataLossOperators.Except(tls.Operators, StringComparer.OrdinalIgnoreCase))
         {
             yield return new(
                 ["tls.data_loss_operators", "tls.operators"],
-                $"tls.data_loss_operators has {TomlText.Quote(name)}; expected names that stand in tls.operators too");
+                $"tls.data_loss_operators contains {TomlText.Quote(name)}, which is not listed in tls.operators");
         }
     }
 
-    // Whoever overhears that password needs no operator's certificate. A file without operators may be older than this rule, and gets a
-    // warning.
+    // An eavesdropper with that password needs no operator's certificate. A file without operators may be older than this rule, so it
+    // only gets a warning.
     static IEnumerable<ConfigViolation> EtcdPasswordHidden(ClusterConfig config) =>
         config.Tls.Operators.Count == 0 || config.Etcd.User.Length == 0 ? []
             : config.Etcd.Endpoints.Where(endpoint => new Uri(endpoint) is { Scheme: "http" } uri && !HostPort.IsLoopback(uri.IdnHost))
                 .Select(endpoint =>
                     new ConfigViolation(
                         ["etcd.endpoints", "etcd.user"],
-                        $"etcd's password would go to {endpoint} in clear text; expected https:// where tls.operators is set"));
+                        $"the etcd password would be sent to {endpoint} in clear text; use https:// when tls.operators is set"));
 
     static IEnumerable<ConfigViolation> Unique(string section, IEnumerable<string> names)
     {
@@ -86,7 +87,7 @@ internal static class ConfigRules
             if (!firsts.TryAdd(name, index))
             {
                 var (first, second) = ($"{section}[{firsts[name]}].name", $"{section}[{index}].name");
-                yield return new([first, second], $"{second} is {TomlText.Quote(name)} like {first}; expected a name that no other has");
+                yield return new([first, second], $"{second} ({TomlText.Quote(name)}) is the same as {first}; names must be unique");
             }
         }
     }
@@ -106,8 +107,8 @@ internal static class ConfigRules
             {
                 yield return new([path, "rejoin.slots"], string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{path} is {TomlText.Quote(name)}, which is too long for the name of its replication slot; "
-                        + $"expected at most {SlotName.LongestNode} characters, or rejoin.slots = false"));
+                    $"{path} ({TomlText.Quote(name)}) is too long for a replication slot name; "
+                        + $"use at most {SlotName.LongestNode} characters, or set rejoin.slots = false"));
             }
             else if (!firsts.TryAdd(SlotName.Of(name), index)
                 && !string.Equals(name, config.Nodes[firsts[SlotName.Of(name)]].Name, StringComparison.OrdinalIgnoreCase))
@@ -115,8 +116,8 @@ internal static class ConfigRules
                 var (first, other) = ($"nodes[{firsts[SlotName.Of(name)]}].name", config.Nodes[firsts[SlotName.Of(name)]].Name);
                 yield return new(
                     [first, path],
-                    $"{path} is {TomlText.Quote(name)} and {first} {TomlText.Quote(other)}: both would have the replication slot "
-                        + $"{SlotName.Of(name)}; expected names that differ in a letter or digit, or rejoin.slots = false");
+                    $"{path} ({TomlText.Quote(name)}) and {first} ({TomlText.Quote(other)}) would share the replication slot "
+                        + $"{SlotName.Of(name)}; use names that differ in a letter or digit, or set rejoin.slots = false");
             }
         }
     }
@@ -133,7 +134,7 @@ internal static class ConfigRules
                 var (first, second) = ($"nodes[{firsts[place]}].{option}", $"nodes[{index}].{option}");
                 yield return new(
                     [first, second],
-                    $"{second} leads to {TomlText.Quote(address.ToString())} like {first}; expected an address that no other node has");
+                    $"{second} ({TomlText.Quote(address.ToString())}) is the same address as {first}; each node needs its own address");
             }
         }
     }
@@ -143,15 +144,15 @@ internal static class ConfigRules
 
     static IEnumerable<ConfigViolation> PgcmAddresses(ClusterConfig config)
     {
-        // It goes without certificates there: nothing else may be served at that address.
+        // That listener has no TLS, so nothing else may be served at its address.
         foreach (var (index, node) in config.Nodes.Index()
             .Where(n => n.Item.Pgcm is not null && (n.Item.Pgcm == n.Item.Agent || n.Item.Pgcm == n.Item.Http)))
         {
             var other = node.Pgcm == node.Agent ? "agent" : "http";
             yield return new(
                 [$"nodes[{index}].pgcm", $"nodes[{index}].{other}"],
-                $"nodes[{index}].pgcm leads to {TomlText.Quote(node.Pgcm!.ToString())} like nodes[{index}].{other}; "
-                    + $"expected an address of its own");
+                $"nodes[{index}].pgcm ({TomlText.Quote(node.Pgcm!.ToString())}) is the same address as nodes[{index}].{other}; "
+                    + "use a different port");
         }
     }
 
@@ -168,10 +169,10 @@ internal static class ConfigRules
         {
             yield return new(
                 ["synchronous.mode", "cluster.manager"],
-                $"{mode} needs cluster.manager \"native\"; expected \"manual\", or two managers would write synchronous_standby_names");
+                $"{mode} requires cluster.manager = \"native\"; use \"manual\", because Pacemaker manages synchronous_standby_names");
         }
 
-        // The primary is one of them, and a commit that only a node has which may not lead would be lost with the primary.
+        // The primary is one of them. A commit that only a no_failover node has would be lost with the primary.
         var others = config.Nodes.Count(node => !node.NoFailover) - 1;
         if (synchronous.Mode != SynchronousMode.Performance && config.Nodes.Count > 0 && synchronous.Standbys > others)
         {
@@ -179,8 +180,8 @@ internal static class ConfigRules
                 ["synchronous.standbys", "synchronous.mode"],
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"synchronous.standbys ({synchronous.Standbys}) with {mode} is more than the {Math.Max(others, 0)} standbys that "
-                        + $"[[nodes]] without no_failover leave beside a primary; expected at most that many"));
+                    $"synchronous.standbys ({synchronous.Standbys}) exceeds the number of standbys without no_failover "
+                        + $"({Math.Max(others, 0)}), which {mode} does not allow; lower it or add nodes"));
         }
 
         if (synchronous.Mode != SynchronousMode.Performance && synchronous.Standbys >= config.Roles.Voters)
@@ -189,8 +190,8 @@ internal static class ConfigRules
                 ["roles.voters", "synchronous.standbys"],
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"roles.voters ({config.Roles.Voters}) with {mode} leaves fewer voters beside the primary than synchronous.standbys "
-                        + $"({synchronous.Standbys}) asks for; expected at least {synchronous.Standbys + 1}"));
+                    $"roles.voters ({config.Roles.Voters}) must be at least {synchronous.Standbys + 1} with {mode}: "
+                        + $"the primary plus synchronous.standbys ({synchronous.Standbys})"));
         }
     }
 
@@ -206,7 +207,7 @@ internal static class ConfigRules
                 yield return new(
                     [path],
                     $"{path} is {TomlText.Quote(pooler.Node)}; "
-                        + $"expected the name of one of [[nodes]], or nothing for an application host{hint}");
+                        + $"expected the name of a node in [[nodes]], or no value for an application host{hint}");
             }
         }
     }

@@ -91,7 +91,7 @@ sealed class TableSection<T>(string name, string help, Func<ClusterConfig, T> ge
     {
         if (entry is { Value: not ConfigValue.Table })
         {
-            context.Problem(context.InFile(entry.KeyPosition), $"{TomlText.Quote(Name)} is not a table; expected {Header}, once");
+            context.Problem(context.InFile(entry.KeyPosition), $"{TomlText.Quote(Name)} is not a table; expected a single {Header} table");
             return config;
         }
 
@@ -120,7 +120,7 @@ sealed class TableArraySection<T>(
         if (entry.Value is not ConfigValue.List list || list.Items.FirstOrDefault(item => item is not ConfigValue.Table) is not null)
         {
             context.Problem(
-                context.InFile(entry.KeyPosition), $"{TomlText.Quote(Name)} is not an array of tables; expected {Header} before each");
+                context.InFile(entry.KeyPosition), $"{TomlText.Quote(Name)} is not an array of tables; begin each entry with {Header}");
             return config;
         }
 

@@ -39,6 +39,6 @@ internal static class ManagerCapabilities
         new(Reason.NotSupportedHere, $"{what} is not supported while {manager} manages the cluster (cluster.manager)")
         {
             Target = target,
-            Remedy = $"Use the tools of {manager}.",
+            Remedy = $"use the tools of {manager}, such as pcs or crm",
         };
 }

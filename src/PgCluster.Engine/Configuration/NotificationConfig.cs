@@ -84,60 +84,50 @@ internal sealed record NotificationConfig
     {
         string[] kinds = [.. Enum.GetNames<ClusterEventKind>().Except([nameof(ClusterEventKind.Current), nameof(ClusterEventKind.Gap)])];
         var events = new NamesKind(
-            "kinds", $"an array of {string.Join(", ", kinds.Select(TomlText.Quote))}",
+            "event kinds", $"an array of {string.Join(", ", kinds.Select(TomlText.Quote))}",
             kind => kinds.Contains(kind, StringComparer.OrdinalIgnoreCase));
-        var nodes = new NamesKind("names", "different names of nodes, or an empty array", name => name.Length > 0);
+        var nodes = new NamesKind("names", "distinct node names, or an empty array", name => name.Length > 0);
         var addresses = new NamesKind(
-            "addresses", "different mail addresses such as [\"dba@example.org\"]", text => MailAddress.TryCreate(text, out _));
-        const string NoUrl = "the path of a file that holds the URL";
+            "addresses", "distinct email addresses such as [\"dba@example.org\"]", text => MailAddress.TryCreate(text, out _));
+        const string NoUrl = "the path of a file that contains the URL";
         var urlFile = new TextKind<string>(
             "path", NoUrl,
             (text, directory) => text.Contains("://", StringComparison.Ordinal)
-                ? new("", NoUrl, "a URL, which is a secret")
+                ? new("", NoUrl, "a URL (not shown, because it is a secret)")
                 : OptionalPath.Parse(text, directory),
             text => text);
-        return new TableArraySection<NotificationConfig>("notifications", "One receiver that the agents tell what happens.",
+        return new TableArraySection<NotificationConfig>("notifications",
+            "One receiver of notifications about cluster events.",
             new() { Name = "" }, c => c.Notifications, (c, v) => c with { Notifications = v })
         {
-            {
-                "name", ConfigKinds.Name, n => n.Name, (n, v) => n with { Name = v }, "The receiver's name, the same on every host.",
-                Fallback.None
-            },
-            { "type", Choice<NotificationType>(), n => n.Type, (n, v) => n with { Type = v }, "How it is told." },
-            {
-                "events", events, n => n.Events, (n, v) => n with { Events = v },
-                "The kinds of events it gets, as Watch-PgCluster names them."
-            },
-            {
-                "nodes", nodes, n => n.Nodes, (n, v) => n with { Nodes = v },
-                "Leaves out events about other nodes than these; empty for all."
-            },
+            { "name", ConfigKinds.Name, n => n.Name, (n, v) => n with { Name = v },
+                "Name of the receiver. It must be the same on every host.", Fallback.None },
+            { "type", Choice<NotificationType>(), n => n.Type, (n, v) => n with { Type = v }, "Delivery method." },
+            { "events", events, n => n.Events, (n, v) => n with { Events = v }, "Event kinds to send, as Watch-PgCluster names them." },
+            { "nodes", nodes, n => n.Nodes, (n, v) => n with { Nodes = v },
+                "Omit events about nodes that are not in this list. Empty to include all nodes." },
             { "only_problems", TrueOrFalse, n => n.OnlyProblems, (n, v) => n with { OnlyProblems = v },
-                "True for problems only: automatic failovers, crashes, unsafe states, unhealthy nodes and failed operations." },
-            { "timeout", Duration(), n => n.Timeout, (n, v) => n with { Timeout = v }, "How long one attempt may take." },
-            { "url_file", urlFile, n => n.UrlFile, (n, v) => n with { UrlFile = v }, "File with the URL, for webhook, slack and teams." },
-            {
-                "command", CommandLine, n => n.Command, (n, v) => n with { Command = v },
-                "The program that reads the event as JSON from standard input."
-            },
-            { "server", OptionalAddress, n => n.Server, (n, v) => n with { Server = v }, "The mail server." },
-            {
-                "starttls", TrueOrFalse, n => n.Starttls, (n, v) => n with { Starttls = v },
-                "False to talk to the mail server in clear text."
-            },
+                "Send only problems: automatic failovers, crashes, unsafe states, unhealthy nodes and failed operations." },
+            { "timeout", Duration(), n => n.Timeout, (n, v) => n with { Timeout = v }, "Timeout of one delivery attempt." },
+            { "url_file", urlFile, n => n.UrlFile, (n, v) => n with { UrlFile = v },
+                "File that contains the URL. Required for the types webhook, slack and teams." },
+            { "command", CommandLine, n => n.Command, (n, v) => n with { Command = v },
+                "Program and arguments for the type program. It receives the event as JSON on standard input." },
+            { "server", OptionalAddress, n => n.Server, (n, v) => n with { Server = v },
+                "Address of the SMTP server. Required for the type mail." },
+            { "starttls", TrueOrFalse, n => n.Starttls, (n, v) => n with { Starttls = v },
+                "Require STARTTLS. If false, mail is sent unencrypted." },
             { "implicit_tls", TrueOrFalse, n => n.ImplicitTls, (n, v) => n with { ImplicitTls = v },
-                "True to begin with TLS instead of STARTTLS. Port 465 always does." },
+                "Use implicit TLS instead of STARTTLS. Port 465 always uses implicit TLS." },
             { "helo_name", Text, n => n.HeloName, (n, v) => n with { HeloName = v },
-                "The name sent with EHLO; empty for the host's full name." },
+                "Host name to send with EHLO. Empty for the host's fully qualified name." },
             { "ca_file", OptionalPath, n => n.CaFile, (n, v) => n with { CaFile = v },
-                "PEM file with the CA of the mail server or the URL; empty for the host's CAs." },
-            { "from", Text, n => n.From, (n, v) => n with { From = v }, "The sender's mail address." },
-            { "to", addresses, n => n.To, (n, v) => n with { To = v }, "The recipients' mail addresses." },
-            { "user", Text, n => n.User, (n, v) => n with { User = v }, "The login at the mail server; empty for none." },
-            {
-                "password_file", OptionalPath, n => n.PasswordFile, (n, v) => n with { PasswordFile = v },
-                "File with that login's password."
-            },
+                "PEM file with the CA that signed the certificate of the SMTP or HTTPS server. Empty to use the system's trusted CAs." },
+            { "from", Text, n => n.From, (n, v) => n with { From = v }, "Email address of the sender." },
+            { "to", addresses, n => n.To, (n, v) => n with { To = v }, "Email addresses of the recipients." },
+            { "user", Text, n => n.User, (n, v) => n with { User = v }, "User name for SMTP authentication. Empty for no authentication." },
+            { "password_file", OptionalPath, n => n.PasswordFile, (n, v) => n with { PasswordFile = v },
+                "File that contains the password of notifications.user." },
         };
     }
 
@@ -146,18 +136,18 @@ internal sealed record NotificationConfig
         var isMail = Type == NotificationType.Mail;
         (bool IsBroken, string Key, string Problem)[] rules =
         [
-            (Events.Count == 0, "events", "is empty; expected at least one kind"),
+            (Events.Count == 0, "events", "is empty; expected at least one event kind"),
             (Type is not (NotificationType.Mail or NotificationType.Program) && UrlFile.Length == 0, "url_file",
-                "is missing; expected a file with the URL, or type \"mail\" or \"program\""),
+                "is missing; the types \"webhook\", \"slack\" and \"teams\" require a file that contains the URL"),
             (Type == NotificationType.Program && Command.Count == 0, "command", "is missing; expected a program with its arguments"),
             (isMail && Server is null, "server", "is missing; expected host:port of the mail server"),
-            (isMail && !MailAddress.TryCreate(From, out _), "from", "is no mail address; expected one such as \"pgcluster@example.org\""),
+            (isMail && !MailAddress.TryCreate(From, out _), "from", "is not an email address such as \"pgcluster@example.org\""),
             (HeloName.Length > 0 && Uri.CheckHostName(HeloName) == UriHostNameType.Unknown, "helo_name",
-                "is no host name; expected one such as \"db1.example.org\""),
-            (isMail && To.Count == 0, "to", "is missing; expected at least one mail address"),
-            (isMail && (User.Length > 0) != (PasswordFile.Length > 0), "user", "goes with password_file; expected both or none"),
+                "is not a host name such as \"db1.example.org\""),
+            (isMail && To.Count == 0, "to", "is missing; expected at least one email address"),
+            (isMail && (User.Length > 0) != (PasswordFile.Length > 0), "user", "and password_file must be set together"),
             (isMail && User.Length > 0 && !Starttls && !UsesImplicitTls, "starttls",
-                "is false, so the password would go in clear text; expected true, or no user"),
+                "is false, so the password would be sent in clear text; set it to true, or remove user"),
         ];
         return rules.Where(rule => rule.IsBroken).Select(
             rule => new ConfigViolation([$"{path}.{rule.Key}", $"{path}.type", $"{path}.name"], $"{path}.{rule.Key} {rule.Problem}"));

@@ -96,7 +96,7 @@ static class PgcmFile
                 context.InFile(unknown.KeyPosition),
                 $"unknown key {TomlText.Quote(unknown.Key)}; " + (Suggestion.For(unknown.Key, Keys) is { } near
                     ? $"did you mean {near}?"
-                    : "expected a key of pgsql-cluster-manager, or a table of ours"));
+                    : "expected a key of pgsql-cluster-manager or a table of PgCluster"));
         }
 
         foreach (var (name, key) in ReadAs)
@@ -155,7 +155,7 @@ static class PgcmFile
         if (written is { Value: not ConfigValue.List })
         {
             context.Problem(
-                context.InFile(written.Value.Position), $"{Endpoints} is no array; expected one such as [\"pg01:8080\", \"pg02:8080\"]");
+                context.InFile(written.Value.Position), $"{Endpoints} is not an array such as [\"pg01:8080\", \"pg02:8080\"]");
         }
 
         var nodes = new List<ConfigValue>();
@@ -166,7 +166,7 @@ static class PgcmFile
             {
                 context.Problem(
                     context.InFile(endpoint.Position),
-                    $"{Endpoints} has something that is no address; expected host:port such as \"pg01:8080\"");
+                    $"{Endpoints} contains an invalid address; expected host:port such as \"pg01:8080\"");
                 continue;
             }
 
@@ -175,8 +175,8 @@ static class PgcmFile
             {
                 context.Problem(
                     context.InFile(endpoint.Position),
-                    $"{TomlText.Quote(text)} of {Endpoints} does not say what Pacemaker calls this node; expected a host name that is the "
-                        + $"node's name, or [[nodes]] with name, host, agent, http and pgcm = {TomlText.Quote(text)}");
+                    $"the Pacemaker node name cannot be derived from {TomlText.Quote(text)} in {Endpoints}; use the node name as the "
+                        + $"host, or add [[nodes]] with name, host, agent, http and pgcm = {TomlText.Quote(text)}");
                 continue;
             }
 
@@ -197,8 +197,8 @@ static class PgcmFile
         {
             context.Problem(
                 context.InFile(bind.Value.Position),
-                $"{BindAddress} has a port that no address of {Endpoints} has; expected the same one, as that is where the agent listens "
-                    + $"and is looked for");
+                $"the port of {BindAddress} does not appear in {Endpoints}; the agent listens on the port that is listed there, "
+                    + "so use the same port in both");
         }
 
         var position = written?.KeyPosition ?? Start;
@@ -212,8 +212,8 @@ static class PgcmFile
         {
             context.Problem(
                 context.InFile(password.Value.Position),
-                $"{Password} stands in a file that many may read; expected [[poolers]] with password_file, the path of a file with nothing "
-                    + $"but the password");
+                $"{Password} is not supported, because this file may be world-readable; put the password in a separate file and "
+                    + "set password_file in [[poolers]]");
         }
 
         List<ConfigEntry> common = [];

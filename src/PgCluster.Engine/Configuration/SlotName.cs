@@ -33,7 +33,7 @@ internal static class SlotName
             ? name
             : throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"The node's name '{node}' is too long for a replication slot: '{name}' has more than {MaxLength} characters.")
+                $"node name '{node}' is too long for a replication slot: '{name}' has more than {MaxLength} characters")
             {
                 Target = node,
             };
@@ -52,7 +52,7 @@ internal static class SlotName
             {
                 throw new PgClusterException(
                     Reason.InvalidArgument,
-                    $"The nodes '{owners[slot]}' and '{node}' would share the replication slot '{slot}': rename one of them.")
+                    $"nodes '{owners[slot]}' and '{node}' would share the replication slot '{slot}'; rename one of them")
                 {
                     Target = node,
                 };

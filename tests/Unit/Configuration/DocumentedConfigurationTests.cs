@@ -36,7 +36,8 @@ public sealed partial class DocumentedConfigurationTests
     [Fact]
     public void The_operators_page_begins_with_a_whole_cluster()
     {
-        var config = ConfigTexts.Load(Block().Match(File.ReadAllText(SourceTree.PathOf("docs/how-to/configure.md"))).Groups["toml"].Value).Config;
+        var config =
+            ConfigTexts.Load(Block().Match(File.ReadAllText(SourceTree.PathOf("docs/how-to/configure.md"))).Groups["toml"].Value).Config;
 
         Assert.Equal(["pg01", "pg02", "pg03"], config.Nodes.Select(n => n.Name));
         Assert.All(config.Nodes, n => Assert.NotEmpty(n.DataDirectory));
