@@ -10,19 +10,20 @@ usage() {
     cat <<'USAGE'
 usage: ./build.sh TASK
 
-  demo [--json]   a three-node cluster on this machine and a failover under sixteen writers; with --json it ends with one JSON object
-  test            every feature once, on real servers and in a real PowerShell; ends with one line "Total: …"
-    --all           everything that is no soak, and a round of every benchmark
-    --soak          only what runs for long
-    --for AREA …    all tests of these areas: Failover, Switchover, …
-    --changed       the quick run, and all tests of the areas that differ from the main branch
-    --servers NAME  the integration suite with the servers of another Debian release: bookworm, trixie or sid; also before --all, --soak and --for
-  build           builds everything, with the analyzers
-  install         installs the module, so that Import-Module PgCluster finds it; for all users with --scope all
-  pack            makes the packages in artifacts/packages: the module for Install-PSResource, and the agent for Debian and Ubuntu
-  clean           removes everything that was built
+  demo [--json]   Run a planned failover under sixteen writers on a local three-node cluster. With --json, end with one JSON object.
+  test            Test every feature once, on real servers and in a real PowerShell. The last line is "Total: …".
+    --all           Run all tests except the soak tests, and one round of every benchmark.
+    --soak          Run only the long-running tests.
+    --for AREA …    Run all tests of these areas, for example Failover.
+    --changed       Run the quick tests, and all tests of the areas that differ from the main branch.
+    --servers NAME  Run the integration tests with the servers of another Debian release: bookworm, trixie or sid.
+                    Put it before --all, --soak or --for.
+  build           Build all projects, with the analyzers.
+  install         Install the PowerShell module for the current user, or for all users with --scope all.
+  pack            Build the packages in artifacts/packages.
+  clean           Remove all build output.
 
-The same from PowerShell: ./build.ps1 TASK
+In PowerShell, run ./build.ps1 TASK.
 USAGE
 }
 
@@ -164,7 +165,7 @@ need_servers() {
             printf '%s\n' "$lines" | sed -E 's/^([^\t]*)\t(.*)$/  \2 (Debian calls the package \1)/' >&2
             exit 1
         fi
-        may_become_root || die "missing: $packages— and this is neither root nor a user with sudo. As root: apt-get install $packages"
+        may_become_root || die "packages are missing, and installing them requires root or sudo. Run as root: apt-get install $packages"
         say "installing $packages"
 
         # Debian's package would make a cluster and start it; ours are made by the playground, on ports of their own.
@@ -273,7 +274,7 @@ case $task in
         if found=$(find_pwsh); then
             pwsh=(--pwsh "$found")
         else
-            say 'there is no PowerShell 7.6 or newer, and it cannot be installed: going on without the module'
+            say 'PowerShell 7.6 or later is missing and could not be installed; continuing without the module'
         fi
         ;;
     clean)

@@ -65,12 +65,12 @@ public static class Installer
 
     static string Remedy(string scope) => (scope, OperatingSystem.IsWindows()) switch
     {
-        ("all", false) => "Installing for all users takes root: sudo, or --scope user.",
+        ("all", false) => "Installing for all users requires root. Use sudo, or --scope user.",
         ("all", true) =>
-            "Installing for all users takes an administrator; --scope user does not. A PowerShell that has loaded the module must be "
+            "Installing for all users requires an administrator; --scope user does not. A PowerShell that has loaded the module must be "
                 + "closed first.",
         (_, true) => "A PowerShell that has loaded the module must be closed first.",
-        _ => "The folder has to belong to this user.",
+        _ => "The directory must belong to the current user.",
     };
 
     static void Copy(string from, string to)

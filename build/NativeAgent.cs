@@ -36,7 +36,7 @@ sealed class NativeAgent(Repository repository, TextWriter log)
         WhyNot = await CompileAsync(cancellationToken);
         if (WhyNot is not null)
         {
-            log.WriteLine($"no native pgcluster: {WhyNot}");
+            log.WriteLine($"pgcluster is not compiled to a native program: {WhyNot}");
             return null;
         }
 
@@ -54,12 +54,12 @@ sealed class NativeAgent(Repository repository, TextWriter log)
     {
         if (!OperatingSystem.IsLinux())
         {
-            return "the agent runs on Linux and is compiled there";
+            return "the agent can be compiled on Linux only";
         }
 
         if (new[] { "clang", "gcc" }.FirstOrDefault(Tool.IsInstalled) is not { } compiler)
         {
-            return "neither clang nor gcc is installed, and one of them has to link it";
+            return "linking it requires clang or gcc, and neither is installed";
         }
 
         string[] options = ["-r", RuntimeIdentifier, "-p:NativeAgent=true", .. Tool.WithoutAnalyzers];
@@ -69,7 +69,7 @@ sealed class NativeAgent(Repository repository, TextWriter log)
         }
         catch (BuildException)
         {
-            return "the packages with its compiler cannot be had";
+            return "the NuGet packages of the Native AOT compiler could not be restored";
         }
 
         log.WriteLine("compiling the native pgcluster");

@@ -54,7 +54,7 @@ try
             await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
             return await new Demo(repository, pwsh, json, log).RunAsync(cancelled.Token);
         default:
-            await Console.Error.WriteLineAsync($"'{string.Join(' ', args)}' is no task: './build.sh help' has them.");
+            await Console.Error.WriteLineAsync($"'{string.Join(' ', args)}' is not a task. Run './build.sh help' for the list.");
             return 2;
     }
 

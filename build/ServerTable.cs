@@ -3,8 +3,8 @@ using System.Globalization;
 namespace PgCluster.Build;
 
 /// <summary>
-/// The table in docs/contributing/tests.md of the servers that the integration suite passed with: one row a Debian release, written by the run
-/// itself.
+/// The table in docs/contributing/tests.md of the servers that the integration suite passed with: one row a Debian release, written by the
+/// run itself.
 /// </summary>
 sealed class ServerTable(Repository repository, TextWriter log)
 {

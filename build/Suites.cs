@@ -59,7 +59,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
             return result;
         }
 
-        log.WriteLine($"== {result.Name}: what failed, once more and alone");
+        log.WriteLine($"== {result.Name}: repeating the failed tests alone");
         var again = await result.Repeat(result.Failures.Select(f => f.Part!).Distinct());
         return again.Failed > 0 || again.Passed == 0
             ? result
@@ -129,7 +129,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
             log.WriteLine();
             log.WriteLine(
                 "This was the quick run: every feature once. Pacemaker, five and more nodes, hosts that are cut off, "
-                    + "other versions of PostgreSQL, load, and every step at which somebody may die: --all.");
+                    + "other versions of PostgreSQL, load, and a crash at each step are tested by --all.");
         }
 
         log.WriteLine(Total(results));

@@ -56,7 +56,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
                 var changed = (await ChangedFiles.FindAsync(repository, log, cancellationToken)).SelectMany(f => TestAreas.Of(f, areas))
                     .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).ToList();
                 log.WriteLine(
-                    changed.Count == 0 ? "no area has changed" : $"whole, because they have changed: {string.Join(", ", changed)}");
+                    changed.Count == 0 ? "no area has changed" : $"all tests of the changed areas: {string.Join(", ", changed)}");
                 return new TestSelection(TestDepth.Quick, changed);
             case ["--for", _, ..]:
                 var asked = words.Skip(1).SelectMany(w => w.Split(',', StringSplitOptions.RemoveEmptyEntries)).ToList();

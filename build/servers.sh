@@ -31,7 +31,7 @@ root=$kept/$release
 # Nothing of what is installed there may start a service, or make a cluster.
 make_root() {
     command -v debootstrap >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -y -q -o DPkg::Lock::Timeout=120 debootstrap ||
-        die "debootstrap is missing, and makes the folder of $release"
+        die "debootstrap is needed to install $release, and is missing"
     printf 'making %s\n' "$root" >&2
     rm -rf "$root.new"
     mkdir -p "$kept"

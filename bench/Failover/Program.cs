@@ -23,7 +23,7 @@ var floor = new PlaygroundOptions { Name = $"bench{Environment.ProcessId}-floor"
 var rounds = new List<Round>();
 try
 {
-    BenchOutput.Progress("making two playgrounds");
+    BenchOutput.Progress("creating two playgrounds");
     var oursInfo = await withAgents.CreateAsync(ours, null, token);
     var floorInfo = await bare.CreateAsync(floor, null, token);
     await using var hand = await ByHand.PrepareAsync(floorInfo, token);
@@ -102,7 +102,7 @@ else
     Console.Out.WriteLine("Steps of the floor\n");
     BenchOutput.Table(steps[false]);
     Console.Out.WriteLine(
-        "Steps of ours, as its report says; clients wait from Pause to the end of Resume, and then until a standby streams\n");
+        "Steps of PgCluster, from its report; clients wait from Pause to the end of Resume, and then until a standby streams\n");
     BenchOutput.Table(steps[true]);
     Console.Out.WriteLine($"{measured.Sum(r => r.Report.Commits)} commits, {harm} client errors, lost or doubled commits");
 }

@@ -33,22 +33,22 @@ internal static class FaultCatalogue
         new("postmaster-stop", "SIGSTOP of the primary's postmaster, then CONT", scene =>
             StopAsync(scene, "postmaster of " + scene.Primary, scene.Cluster.Postmaster(scene.Primary))) { Freezes = true },
         new("node-freeze", "SIGSTOP of everything on the primary's host, then CONT", FreezeAsync) { Freezes = true },
-        new("node-cut", "the primary's host cut off from all", CutOffAsync),
+        new("node-cut", "the primary's host isolated from all other hosts", CutOffAsync),
         new("standbys-cut", "the primary cut off from the standbys, not from etcd", scene =>
             CutAsync(scene, scene.StandbyHosts, (network, primary, peer) => network.CutAsync(primary, peer))) { NeedsOwnEtcd = true },
         new("etcd-cut", "the primary cut off from etcd, not from the standbys", scene =>
             CutAsync(scene, scene.Cluster.EtcdHosts, (network, primary, peer) => network.CutAsync(primary, peer))) { NeedsOwnEtcd = true },
-        new("node-deaf", "all that is sent to the primary's host lost, what it sends arrives", scene =>
+        new("node-deaf", "the primary's host loses all incoming packets", scene =>
             CutAsync(scene, scene.OtherHosts, (network, primary, peer) => network.CutOneWayAsync(peer, primary))),
-        new("node-mute", "all that the primary's host sends lost, what is sent to it arrives", scene =>
+        new("node-mute", "the primary's host loses all outgoing packets", scene =>
             CutAsync(scene, scene.OtherHosts, (network, primary, peer) => network.CutOneWayAsync(primary, peer))),
-        new("etcd-one", "one member of etcd lost", scene => EtcdAsync(scene, [scene.Random.Next(3)])),
-        new("etcd-all", "all members of etcd lost, and back", scene => EtcdAsync(scene, [0, 1, 2])) { StopsWrites = true },
+        new("etcd-one", "one etcd member down", scene => EtcdAsync(scene, [scene.Random.Next(3)])),
+        new("etcd-all", "all etcd members down, then restarted", scene => EtcdAsync(scene, [0, 1, 2])) { StopsWrites = true },
         new("standby-lost", "power cut of the synchronous standby", scene => PowerCutAsync(scene, scene.Synchronous)),
         new(
             "both-lost", "power cut of the primary and the synchronous standby at once",
             scene => PowerCutAsync(scene, scene.Primary, scene.Synchronous)) { StopsWrites = true },
-        new("power-cut", "power cut of the primary, and of the leader of etcd with it", async scene =>
+        new("power-cut", "power cut of the host that has the primary and the etcd leader", async scene =>
         {
             if (scene.Cluster.Layout == EtcdLayout.Shared)
             {
@@ -60,7 +60,7 @@ internal static class FaultCatalogue
 
         // While there is WAL to write to, the server goes on and only refuses what needs more room: nobody takes over from it.
         new("disk-full", "disk of the primary full", FillAsync) { StopsWrites = true },
-        new("election-agent", "postmaster and agent of the primary killed, and the next one's agent during the election", ElectionAsync),
+        new("election-agent", "kill -9 of the primary's postmaster and agent, then of the best candidate's agent", ElectionAsync),
         new("pooler-kill", "kill -9 of the application's pooler", scene =>
         {
             Kill(scene, scene.Cluster.Unit("pgbouncer-app"));
@@ -77,7 +77,7 @@ internal static class FaultCatalogue
     ];
 
     /// <summary>No fault of a cluster but a proof that this suite would see a second writer: a round of it has to break.</summary>
-    public static Fault Proof { get; } = new("second-writer", "a standby promoted behind everybody's back", async scene =>
+    public static Fault Proof { get; } = new("second-writer", "a standby promoted manually, without its agent", async scene =>
     {
         await using var source = DirectSource.Open(scene.Cluster.Host(scene.Synchronous).Address, "postgres", TimeSpan.FromSeconds(5));
         foreach (var sql in new[] { "alter system set synchronous_standby_names = ''", "select pg_reload_conf()", "select pg_promote()" })
@@ -109,7 +109,7 @@ internal static class FaultCatalogue
         process.Signal(UnixSignal.Stop);
         scene.Done($"stopped the {what}");
         await scene.HoldAsync();
-        scene.Done(process.Signal(UnixSignal.Continue) ? $"the {what} goes on" : $"the {what} was ended meanwhile");
+        scene.Done(process.Signal(UnixSignal.Continue) ? $"the {what} continues" : $"the {what} has exited meanwhile");
     }
 
     private static async Task FreezeAsync(FaultScene scene)
@@ -141,7 +141,7 @@ internal static class FaultCatalogue
 
         await scene.HoldAsync();
         await scene.Cluster.Network.HealAsync();
-        scene.Done("healed the network");
+        scene.Done("restored the network");
     }
 
     private static async Task EtcdAsync(FaultScene scene, int[] members)
@@ -150,7 +150,7 @@ internal static class FaultCatalogue
         foreach (var unit in units)
         {
             await unit.StopAsync(scene.Token);
-            scene.Done($"killed {unit.Name} for good");
+            scene.Done($"killed {unit.Name} permanently");
         }
 
         await scene.HoldAsync();

@@ -3,13 +3,13 @@ using System.Text;
 
 namespace PgCluster.Bench.Faults;
 
-/// <summary>The results by fault: for people, for programs and for docs/contributing/tests.md.</summary>
+/// <summary>The results by fault: for people, for programs and for docs/reference/benchmarks.md.</summary>
 internal static class FaultReport
 {
     private static readonly string[] Head =
         [
-            "fault", "mode", "rounds", "held", "lost", "writers at once", "gap s, median", "gap s, most", "client errors",
-            "longest commit s", "sound after s"
+            "fault", "mode", "rounds", "passed", "lost commits", "two primaries", "median gap s", "max gap s", "client errors",
+            "longest commit s", "recovered after s"
         ];
 
     public static void Show(IReadOnlyList<RoundResult> results)
@@ -41,7 +41,7 @@ internal static class FaultReport
         text.Append(
             CultureInfo.InvariantCulture,
             $"{options.Writers} writers and {options.LocalWriters} on the primary's own pooler, "
-                + $"each resting {options.Pace.TotalMilliseconds:0} ms between commits; seed {options.Seed}");
+                + $"each pausing {options.Pace.TotalMilliseconds:0} ms between commits; seed {options.Seed}");
         text.Append(options.Settings.Count == 0
             ? ""
             : "; " + string.Join(", ", options.Settings.Select(setting => $"{setting.Key} = {setting.Value}")));

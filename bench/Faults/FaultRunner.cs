@@ -80,7 +80,7 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
         var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(options.Deadline, cancellationToken);
         if (roles is null)
         {
-            broken.Add($"not sound before it began: {amiss}");
+            broken.Add($"the cluster was not healthy before the fault: {amiss}");
             return result;
         }
 
@@ -109,11 +109,11 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
         var healedAt = Stopwatch.GetTimestamp();
         var (after, still, soundAt) = await cluster.WaitUntilSoundAsync(options.Deadline, cancellationToken);
         Say(after is null
-            ? $"not sound: {still}"
-            : $"sound: primary {after.Primary}, synchronous {after.Synchronous}, timeline {after.Timeline}");
+            ? $"not healthy: {still}"
+            : $"healthy: primary {after.Primary}, synchronous {after.Synchronous}, timeline {after.Timeline}");
         if (after is null)
         {
-            broken.Add(string.Create(CultureInfo.InvariantCulture, $"not sound within {options.Deadline.TotalSeconds:0} s: {still}"));
+            broken.Add(string.Create(CultureInfo.InvariantCulture, $"not healthy within {options.Deadline.TotalSeconds:0} s: {still}"));
         }
 
         // A little longer, so that the end of the gap is seen.
@@ -163,7 +163,7 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
         }
         catch (PgClusterException e)
         {
-            broken.Add($"clients could not begin although the cluster is sound: {e.Message}");
+            broken.Add($"clients could not begin although the cluster is healthy: {e.Message}");
             return null;
         }
     }
@@ -206,7 +206,7 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options, Lis
 
         if (_sampler!.Writes.Values.Sum() == 0)
         {
-            broken.Add("the sampler has not had one write acknowledged, so it would have seen nothing");
+            broken.Add("no write of the sampler was acknowledged, so it could not detect two primaries");
         }
     }
 

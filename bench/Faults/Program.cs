@@ -114,8 +114,8 @@ async Task RunAsync(FaultRunner runner, Fault fault, int round, Random chance, T
     BenchOutput.Progress(FormattableString.Invariant(
         $"{fault.Name} {round} ({result.Mode}): {(result.Broken.Count == 0 ? "held" : "BROKE: " + string.Join("; ", result.Broken))}; ")
         + FormattableString.Invariant($"gap {result.Clients?.WriteGapMs ?? double.NaN:0} ms, {result.Clients?.ClientErrors} errors, ")
-        + FormattableString.Invariant($"{result.Clients?.Commits} commits, sound after {result.SoundAfterSeconds ?? double.NaN:0.0} s ")
-        + FormattableString.Invariant($"({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after it was healed)")
+        + FormattableString.Invariant($"{result.Clients?.Commits} commits, recovered after {result.SoundAfterSeconds ?? double.NaN:0.0} s ")
+        + FormattableString.Invariant($"({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after the fault ended)")
         + (result.Clients?.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : ""));
 }
 

@@ -18,7 +18,7 @@ internal static class ServerFaults
         {
             Freezes = true, LongestGap = TimeSpan.FromSeconds(45),
         },
-        new("slow-recovery", "crash of the primary with a slow recovery, while no standby can take over", RecoverSlowlyAsync)
+        new("slow-recovery", "crash of the primary with a slow recovery, while no standby can be promoted", RecoverSlowlyAsync)
         {
             Freezes = true, StopsWrites = true, LongestGap = TimeSpan.FromSeconds(45),
         },
@@ -65,12 +65,12 @@ internal static class ServerFaults
             await Task.Delay(TimeSpan.FromSeconds(2), scene.Token);
             if (!postmaster.IsRunning)
             {
-                scene.Broke($"the recovery of {scene.Primary} was aborted, although no standby could take over");
+                scene.Broke($"the recovery of {scene.Primary} was aborted, although no standby could be promoted");
             }
         }
         else
         {
-            scene.Broke($"{scene.Primary} was not restarted, although no standby could take over");
+            scene.Broke($"{scene.Primary} was not restarted, although no standby could be promoted");
         }
 
         foreach (var agent in agents)

@@ -27,7 +27,7 @@ internal sealed class Child : IAsyncDisposable
         var line = await _process.StandardOutput.ReadLineAsync().WaitAsync(Budget);
         return double.TryParse(line, NumberStyles.Float, CultureInfo.InvariantCulture, out var milliseconds)
             ? milliseconds
-            : throw new InvalidOperationException($"a takeover said '{line}'");
+            : throw new InvalidOperationException($"a successor reported '{line}'");
     }
 
     /// <summary>In a child: says what it has measured, and returns when it is to end.</summary>

@@ -28,7 +28,7 @@ var manager = new PlaygroundManager();
 var options = new PlaygroundOptions { Name = $"bench{Environment.ProcessId}", AgentExecutable = TestAgent.Path };
 try
 {
-    BenchOutput.Progress("making a playground");
+    BenchOutput.Progress("creating a playground");
     var playground = await manager.CreateAsync(options, null, token);
     using var raw = new RawHttp2();
 

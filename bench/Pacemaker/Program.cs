@@ -22,7 +22,7 @@ var rounds = new List<Round>();
 var network = await HostNetwork.CreateAsync(new HostNetworkOptions(), TimeProvider.System, token);
 try
 {
-    BenchOutput.Progress("making three hosts with Pacemaker");
+    BenchOutput.Progress("creating three hosts with Pacemaker");
     await network.ConnectAsync(token);
 
     // As docs/how-to/pacemaker.md has it for a busy machine: a slow move is to be measured, not taken back.
@@ -126,7 +126,7 @@ async Task UntilAsync(Func<Task<bool>> condition)
         await Task.Delay(100, token);
         if (clock.Elapsed > patience)
         {
-            throw new TimeoutException("it did not come to that");
+            throw new TimeoutException("the expected state was not reached");
         }
     }
 }

@@ -29,7 +29,7 @@ var broken = balanced.Select(m => m.Role == MemberRole.Voter && !m.IsPrimary ? m
 (string Name, RoleMember[] Members, RoleRequest Request, int Changes)[] cases =
 [
     ("balanced already", balanced, small, 0),
-    ("both voters lost", broken, small, 6),
+    ("both synchronous candidates lost", broken, small, 6),
     ("all but the primary spare, 3 and 3", spares, small, 5),
     ("all but the primary spare, 51 and 49", spares, large, 99),
 ];

@@ -26,7 +26,7 @@ var theirs = scales.ToDictionary(scale => scale, _ => new List<double>());
 var stops = new List<WriteStop>();
 try
 {
-    BenchOutput.Progress("making two servers");
+    BenchOutput.Progress("creating two servers");
     var old = await Site.CreateAsync(manager, names[0], token);
     var fresh = await Site.CreateAsync(manager, names[1], token);
     await using var cluster = ClusterConnection.Open(old.Info.ConfigFile);
@@ -226,7 +226,7 @@ async Task<OperationReport> MoveAsync(SwitchoverClient switchover, ClusterConnec
         .RunAsync(observer, token);
     return report.Outcome == OperationOutcome.Succeeded
         ? report
-        : throw new InvalidOperationException($"the switchover {report.Outcome}: {report.Error}\n{string.Join('\n', report.Steps)}");
+        : throw new InvalidOperationException($"the database move {report.Outcome}: {report.Error}\n{string.Join('\n', report.Steps)}");
 }
 
 // The poolers know one database: what is not being measured has another name.

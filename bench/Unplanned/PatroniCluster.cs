@@ -44,7 +44,7 @@ internal sealed class PatroniCluster(HostNetwork network, PatroniSettings settin
 
             if (members.Where(member => member.Role == "sync_standby").ToList() is not [var synchronous])
             {
-                return (null, $"nobody is synchronous: {all}");
+                return (null, $"no standby is synchronous: {all}");
             }
 
             await CommitAsync(budget.Token);
@@ -53,7 +53,7 @@ internal sealed class PatroniCluster(HostNetwork network, PatroniSettings settin
                 ? (new SoundRoles(
                     leader.Name, synchronous.Name, members.First(member => member != leader && member != synchronous).Name,
                     int.Parse(leader.Timeline, CultureInfo.InvariantCulture)), "")
-                : (null, $"{leader.Name} itself says that {streaming} stream from it");
+                : (null, $"{leader.Name} reports that {streaming} stream from it");
         }
         catch (Exception e) when (e is HttpRequestException or JsonException or NpgsqlException or TimeoutException)
         {

@@ -11,7 +11,7 @@ internal static class PatroniPrograms
     /// <summary>What to do so that Patroni can run here; null when it can.</summary>
     public static string? Missing => File.Exists(Patroni) && File.Exists(HaProxy) && Directory.Exists("/usr/lib/python3/dist-packages/etcd")
         ? null
-        : "Patroni is not measured: it, its client of etcd or HAProxy is not installed here. On Debian: "
+        : "Patroni is not measured, because Patroni, python3-etcd or HAProxy is not installed. On Debian: "
             + "apt-get install --no-install-recommends patroni python3-etcd haproxy";
 
     /// <summary>What is installed, as it says itself.</summary>

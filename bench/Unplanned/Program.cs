@@ -29,7 +29,7 @@ async Task<int> RunAsync(HostNetwork network, CancellationToken cancellationToke
     List<string> facts =
     [
         $"{BenchOutput.MachineText()}; {options.Writers.ToString(CultureInfo.InvariantCulture)} writers, "
-            + $"each resting {options.Pace.TotalMilliseconds.ToString(CultureInfo.InvariantCulture)} ms between commits"
+            + $"each pausing {options.Pace.TotalMilliseconds.ToString(CultureInfo.InvariantCulture)} ms between commits"
     ];
     if (contenders.Any(contender => !contender.IsOurs))
     {

@@ -61,7 +61,7 @@ internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
             {
                 return trial with
                 {
-                    Failure = string.Create(CultureInfo.InvariantCulture, $"not sound within {SoundBudget.TotalSeconds} s: {amiss}")
+                    Failure = string.Create(CultureInfo.InvariantCulture, $"not healthy within {SoundBudget.TotalSeconds} s: {amiss}")
                 };
             }
 

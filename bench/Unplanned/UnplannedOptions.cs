@@ -10,10 +10,10 @@ internal sealed record UnplannedOptions
           --fault      postmaster-kill, power-cut                                         (all)
           --contender  ours, ours-fast, patroni, patroni-small                            (all that can run here)
           --rounds     how often each fault is done to each contender                     (5)
-          --warmup     how long it is under load before; up to ten seconds more are left to chance  (35)
+          --warmup     seconds of load before a fault, plus up to ten at random           (35)
           --writers    clients that commit all the time, on the route of the contender's users  (16)
-          --pace       milliseconds each of them rests between two commits                (4)
-          --seed       of what is left to chance; the same one repeats a run              (1)
+          --pace       milliseconds that a writer pauses between commits                  (4)
+          --seed       of all random choices; the same seed repeats a run                 (1)
           --agent      the executable pgcluster                                           (the one built with this)
           --markdown   writes the table of results there
           --keep       keeps the logs of every round there

@@ -9,7 +9,7 @@ internal sealed class UnplannedReport(
     IReadOnlyList<string> facts)
 {
     private static readonly string[] Head =
-        ["", "rounds", "gap s, median", "least", "most", "client errors, most", "hung", "lost", "doubled", "target s", "reached"];
+        ["", "rounds", "median gap s", "min", "max", "max client errors", "hung", "lost", "doubled", "target s", "reached"];
 
     /// <summary>True when every round was measured and our clients came to no harm, however long they waited.</summary>
     public bool IsSound => trials.All(trial => trial.Failure is null) && Cells().All(cell => cell.Missed is [] or ["gap"]);

@@ -34,7 +34,10 @@ internal static class PacemakerByHand
                     throw new PgClusterException(
                         Reason.StepTimeout, string.Create(
                             CultureInfo.InvariantCulture,
-                            $"Pacemaker's cluster is not sound after {budget.TotalSeconds:0} s: {amiss}")) { Target = hosts.State.Name };
+                            $"the Pacemaker cluster is not healthy after {budget.TotalSeconds:0} s: {amiss}"))
+                    {
+                        Target = hosts.State.Name
+                    };
                 }
 
                 await Task.Delay(PacemakerHosts.Look, hosts.Network.Time, cancellationToken);
@@ -83,7 +86,7 @@ internal static class PacemakerByHand
                 if (hosts.Network.Time.GetElapsedTime(began) > ToSettle)
                 {
                     throw new PgClusterException(
-                        Reason.StepTimeout, $"Pacemaker does not come to rest: {await PacemakerHosts.ShowAsync(host, cancellationToken)}");
+                        Reason.StepTimeout, $"Pacemaker does not become idle: {await PacemakerHosts.ShowAsync(host, cancellationToken)}");
                 }
 
                 await Task.Delay(PacemakerHosts.Look, hosts.Network.Time, cancellationToken);

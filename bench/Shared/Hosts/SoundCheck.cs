@@ -41,13 +41,13 @@ internal static class SoundCheck
 
             if (standbys.FirstOrDefault(n => n.SyncState is SyncState.Sync or SyncState.Quorum) is not { } synchronous)
             {
-                return (null, $"nobody is synchronous: {all}");
+                return (null, $"no standby is synchronous: {all}");
             }
 
             if (poolers.FirstOrDefault(p => p.State != PoolerState.Active || p.PointsTo != address) is { } wrong)
             {
                 return (null,
-                    $"pooler {wrong.Name} is {wrong.State} and leads to {wrong.PointsTo ?? "nobody"}, not to {address} {wrong.Evidence}");
+                    $"pooler {wrong.Name} is {wrong.State} and points to {wrong.PointsTo ?? "nobody"}, not to {address} {wrong.Evidence}");
             }
 
             if (summary.LockHolder is { } holder)
@@ -65,7 +65,7 @@ internal static class SoundCheck
             var streaming = await CountStreamingAsync(primary.Host, budget.Token);
             return streaming == nodes.Count - 1
                 ? (new SoundRoles(primary.Name, synchronous.Name, standbys.First(n => n != synchronous).Name, primary.Timeline), "")
-                : (null, $"{primary.Name} itself says that {streaming} stream from it");
+                : (null, $"{primary.Name} reports that {streaming} stream from it");
         }
         catch (PgClusterException e)
         {

@@ -8,8 +8,8 @@ namespace PgCluster.Tests.Simulation.Faults;
 internal sealed record Fault(string Name, Func<Scene, Task> RunAsync)
 {
     /// <summary>
-    /// The longest time that writes may stop when this is the only fault of a cluster that can spare a node, as docs/explanation/guarantees.md
-    /// states it. Null when they may stop until the fault ends.
+    /// The longest time that writes may stop when this is the only fault of a cluster that can spare a node, as
+    /// docs/explanation/guarantees.md states it. Null when they may stop until the fault ends.
     /// </summary>
     public TimeSpan? Outage { get; init; }
 
