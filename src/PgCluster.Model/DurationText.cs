@@ -23,7 +23,7 @@ public static class DurationText
     ];
 
     /// <summary>What to say to somebody whose text <see cref="TryReadTyped"/> does not take.</summary>
-    public const string Expected = "expected a time such as 30 (seconds), 30s, 5m, 1h30m or 00:05:00";
+    public const string Expected = "expected a duration such as 30 (seconds), 30s, 5m, 1h30m or 00:05:00";
 
     /// <summary>
     /// Reads what people type: a number alone is seconds; 30s, 5m, 1m30s, 2d and 00:05:00 are what they look like, in any letter case and

@@ -15,7 +15,7 @@ public readonly record struct Lsn(ulong Value) : IComparable<Lsn>
     /// <summary>Reads PostgreSQL's text form.</summary>
     /// <exception cref="FormatException">The text is not two hexadecimal numbers of at most 32 bits with a slash between.</exception>
     public static Lsn Parse(string text) =>
-        TryParse(text, out var lsn) ? lsn : throw new FormatException($"'{text}' is not an LSN; expected the form 16/B374D848.");
+        TryParse(text, out var lsn) ? lsn : throw new FormatException($"'{text}' is not an LSN; expected the form 16/B374D848");
 
     /// <summary>Reads PostgreSQL's text form; false when it is anything else.</summary>
     public static bool TryParse(string? text, out Lsn lsn)

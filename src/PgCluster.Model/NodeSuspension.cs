@@ -37,7 +37,7 @@ public sealed record NodeSuspension
     /// <summary>Who, until when and why.</summary>
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
-        $"{(HandsOver ? "handed over" : "suspended")} by {Owner}{(Until is { } until ? $" until {until.ToUniversalTime():u}" : "")}: "
+        $"{(HandsOver ? "drained" : "suspended")} by {Owner}{(Until is { } until ? $" until {until.ToUniversalTime():u}" : "")}: "
             + $"{Why}");
 }
 

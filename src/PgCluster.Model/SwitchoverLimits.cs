@@ -83,18 +83,18 @@ public sealed record SwitchoverLimits
             throw Wrong(string.Create(CultureInfo.InvariantCulture, $"{nameof(LogBatch)} ({LogBatch}) must be from 1 to 10000"));
         }
 
-        Less(nameof(PollInterval), PollInterval, nameof(HelloWindow), HelloWindow, "or participants answer after the window has closed");
-        Less(nameof(HelloWindow), HelloWindow, nameof(ResetTimeout), ResetTimeout, "or every reset fails before its window has closed");
+        Less(nameof(PollInterval), PollInterval, nameof(HelloWindow), HelloWindow, "otherwise participants respond too late");
+        Less(nameof(HelloWindow), HelloWindow, nameof(ResetTimeout), ResetTimeout, "otherwise every reset times out");
         Less(
-            nameof(PollInterval), PollInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "or a leader that lives is taken for dead",
+            nameof(PollInterval), PollInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "otherwise a running leader times out",
             " / 2");
         Less(
-            nameof(StatusInterval), StatusInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "or a leader that lives is taken for dead",
+            nameof(StatusInterval), StatusInterval, nameof(LeaderTimeout), LeaderTimeout / 2, "otherwise a running leader times out",
             " / 2");
         Less(
             $"{nameof(LockTimeout)} + {nameof(IdleInTransactionTimeout)}", LockTimeout + IdleInTransactionTimeout, nameof(GateTimeout),
             GateTimeout,
-            "or applications see errors before the final sync has ended");
+            "otherwise applications get errors during the final sync");
         Distinct(nameof(MigrationLock), MigrationLock, nameof(GlobalLock), GlobalLock);
         Distinct(nameof(MigrationLock), MigrationLock, nameof(ExecutorLock), ExecutorLock);
         Distinct(nameof(GlobalLock), GlobalLock, nameof(ExecutorLock), ExecutorLock);
@@ -120,5 +120,5 @@ public sealed record SwitchoverLimits
     private static string Text(TimeSpan value) => value.TotalSeconds.ToString("0.#######", CultureInfo.InvariantCulture) + " s";
 
     private static PgClusterException Wrong(string what) =>
-        new(Reason.InvalidConfiguration, $"The limits of the switchover cannot be used: {what}.");
+        new(Reason.InvalidConfiguration, $"invalid limits for the database move: {what}");
 }

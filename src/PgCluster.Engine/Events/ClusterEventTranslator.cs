@@ -43,16 +43,18 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             Put(entry);
         }
 
-        // What it was that led here is history; nobody knows since when.
+        // The initial state produces no events, and its age is unknown.
         _out.Clear();
         _leaderSince = null;
         _revision = _listed = everything.Revision;
         var words = new[]
         {
-            _leader is null ? "nobody leads" : Leads(_leader),
+            _leader is null ? "there is no leader" : Leads(_leader),
             _primary is null ? "no primary is published" : $"the primary is {Named(_primary)}",
-            _suspension is null ? "" : $"suspended by {_suspension.Owner} until {_suspension.Until.ToUniversalTime():u}",
-            _pauses.Paused.Any() ? $"paused: {string.Join(", ", _pauses.Paused)}" : "",
+            _suspension is null
+                ? ""
+                : $"automatic failover is suspended by {_suspension.Owner} until {_suspension.Until.ToUniversalTime():u}",
+            _pauses.Paused.Any() ? $"paused poolers: {string.Join(", ", _pauses.Paused)}" : "",
         };
         return Event(ClusterEventKind.Current) with { Node = _leader?.Node, Evidence = string.Join("; ", words.Where(w => w.Length > 0)) };
     }
@@ -95,7 +97,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 _out.Add(Event(ClusterEventKind.Gap) with
                 {
                     Evidence = string.Create(
-                        CultureInfo.InvariantCulture, $"events up to revision {change.Revision} were missed; what differs now follows"),
+                        CultureInfo.InvariantCulture,
+                        $"events up to etcd revision {change.Revision} were missed; the next events show the net changes"),
                 });
                 break;
         }
@@ -148,7 +151,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 {
                     Node = verdict.Node,
                     Health = verdict.State,
-                    Evidence = $"was {was}; {verdict}"
+                    Evidence = $"{verdict}; it was {was} before"
                 });
             }
         }
@@ -207,8 +210,11 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         else if (key == _primaryKey && _primary is { } address)
         {
             _primary = null;
-            _out.Add(Event(
-                ClusterEventKind.PrimaryRemoved) with { Node = NodeAt(address), Evidence = $"{Named(address)} is not published any more" });
+            _out.Add(Event(ClusterEventKind.PrimaryRemoved) with
+            {
+                Node = NodeAt(address),
+                Evidence = $"{Named(address)} is no longer published as the primary",
+            });
         }
         else if (key == StoreKeys.Leader && _leader is { } leader)
         {
@@ -224,8 +230,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 Why = suspension.Why,
                 DurationSeconds = (_now - suspension.Since).TotalSeconds,
                 Evidence = ownTime
-                    ? $"its time is over; {suspension.Owner} had asked for it"
-                    : $"ended early; {suspension.Owner} had asked for it until {suspension.Until.ToUniversalTime():u}",
+                    ? $"maintenance mode set by {suspension.Owner} expired"
+                    : $"maintenance mode ended early; {suspension.Owner} had set it until {suspension.Until.ToUniversalTime():u}",
             });
         }
     }
@@ -247,7 +253,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 {
                     Node = record.Node,
                     Operation = operation,
-                    Evidence = $"{record.Node} has stopped its server; the target of the operation may take over"
+                    Evidence = $"{record.Node} has stopped PostgreSQL so that the target of the planned failover can be promoted"
                 });
             }
 
@@ -260,10 +266,9 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             Node = record.Node,
             DurationSeconds = before is null ? Since(_leaderlessSince) : null,
             Evidence = before is null ? Leads(record)
-                : $"{Leads(record)}, "
-                    + $"after "
-                    + $"{before.Node}"
-                    + $"{(led is { } seconds ? string.Create(CultureInfo.InvariantCulture, $", which led for {seconds:0.000} s") : "")}",
+                : led is { } seconds
+                    ? string.Create(CultureInfo.InvariantCulture, $"{Leads(record)}; {before.Node} was the leader for {seconds:0.000} s")
+                    : $"{Leads(record)}; the previous leader was {before.Node}",
         });
         _leaderSince = _now;
         _leaderlessSince = null;
@@ -299,8 +304,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             Why = why ?? "",
             DurationSeconds = Since(_leaderSince),
             Evidence = why is null
-                ? $"the lease of {gone.Leader.Node} ended without a word"
-                : $"{gone.Leader.Node} gave its leadership back",
+                ? $"the leader lease of {gone.Leader.Node} expired"
+                : $"{gone.Leader.Node} released the leader lease",
             Revision = gone.Revision,
             ObservedAt = _now,
         });
@@ -324,7 +329,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 Node = NodeAt(address),
                 Evidence = before is null
                     ? $"the primary is {Named(address)}"
-                    : $"the primary is {Named(address)}, before it was {Named(before)}",
+                    : $"the primary changed from {Named(before)} to {Named(address)}",
             });
         }
     }
@@ -345,8 +350,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 Node = decision.Target,
                 Operation = decision.Id,
                 Evidence = decision.From is null
-                    ? $"{decision.Target} is to become the primary"
-                    : $"the primary is to move from {decision.From} to {decision.Target}",
+                    ? $"a failover to {decision.Target} began"
+                    : $"a failover from {decision.From} to {decision.Target} began",
             });
         }
 
@@ -357,8 +362,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
                 Node = decision.State == DecisionState.Promoted ? decision.Target : decision.From,
                 Operation = decision.Id,
                 Evidence = decision.State == DecisionState.Promoted
-                    ? $"decided for {decision.Target}"
-                    : $"called off: {decision.From ?? "nobody"} stays the primary",
+                    ? $"the failover passed the point of no return: {decision.Target} becomes the primary"
+                    : $"the failover was canceled{(decision.From is { } from ? $": {from} stays the primary" : "")}",
             });
         }
     }
@@ -373,7 +378,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         Actor = report.Actor.Length > 0 ? report.Actor : null,
         Why = report.Why,
         DurationSeconds = report.DurationSeconds,
-        Evidence = $"{report.Kind}: {report.Outcome}{Moved(report)}{(report.Error is { } error ? $": {error}" : "")}",
+        Evidence = $"{(report.Kind == OperationKinds.Takeover ? "automatic failover" : report.Kind)}: {report.Outcome}{Moved(report)}"
+            + (report.Error is { } error ? $": {error}" : ""),
     });
 
     private void Suspended(ClusterSuspension? suspension)
@@ -389,7 +395,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         {
             Actor = suspension.Owner,
             Why = suspension.Why,
-            Evidence = $"{(before is null ? "" : "changed: ")}nobody is replaced until {suspension.Until.ToUniversalTime():u}",
+            Evidence = $"maintenance mode{(before is null ? "" : " changed")}: automatic failover is suspended until "
+                + $"{suspension.Until.ToUniversalTime():u}",
         });
     }
 
@@ -407,15 +414,15 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
 
     private string Named(string address) => NodeAt(address) is { } node ? $"{node} ({address})" : address;
 
-    // Without the record's timeline: that is where the node took over, and its promotion begins a new one.
-    private static string Leads(LeaderRecord leader) => $"{leader.Node} leads";
+    // The record's timeline is omitted: the promotion that follows begins a new one.
+    private static string Leads(LeaderRecord leader) => $"{leader.Node} is the leader";
 
     private static string Moved(OperationReport report) => (report.OldPrimary, report.NewPrimary) switch
     {
         (null, null) => "",
         (var old, var now) when old == now => $", {now} is the primary",
         (null, var now) => $", {now} is the primary",
-        var (old, now) => $", {old} to {now ?? "nobody"}",
+        var (old, now) => now is null ? $", {old} is no longer the primary" : $", the primary moved from {old} to {now}",
     };
 
     private List<ClusterEvent> Flush()

@@ -25,14 +25,14 @@ internal sealed class PauseTranslator
         var before = _known.GetValueOrDefault(pooler.Name);
         if (pooler.LastPause is not { } last)
         {
-            // A keeper that begins anew resumes what the one before left, and knows nothing of it.
+            // A controller that restarts resumes any pause of its predecessor, and has no record of it.
             if (_known.Remove(pooler.Name) && before!.Until is null)
             {
                 yield return make(ClusterEventKind.PoolerResumed) with
                 {
                     Pooler = pooler.Name,
                     Node = pooler.Node,
-                    Evidence = $"clients of {pooler.Name} are served again: its keeper began anew"
+                    Evidence = $"pooler {pooler.Name} was resumed because its controller restarted"
                 };
             }
 
@@ -47,7 +47,7 @@ internal sealed class PauseTranslator
                 Pooler = pooler.Name,
                 Node = pooler.Node,
                 Actor = last.Holder.Length > 0 ? last.Holder : null,
-                Evidence = $"clients of {pooler.Name} wait"
+                Evidence = $"pooler {pooler.Name} was paused"
             };
             before = null;
         }
@@ -61,7 +61,7 @@ internal sealed class PauseTranslator
                 Actor = last.Holder.Length > 0 ? last.Holder : null,
                 Why = last.EndedBy,
                 DurationSeconds = (until - last.Since).TotalSeconds,
-                Evidence = $"clients of {pooler.Name} are served again",
+                Evidence = $"pooler {pooler.Name} was resumed",
             };
         }
     }

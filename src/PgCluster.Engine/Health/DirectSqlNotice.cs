@@ -26,12 +26,12 @@ internal sealed class DirectSqlNotice(int nodes)
         var looks = before.Answer == look.Answer ? before.Looks + 1 : 1;
         _inRow[look.Node] = (look.Answer, looks);
 
-        // A server that answered before knows this caller: it is only stopping or starting now.
+        // A server that responded before accepts this login, so it is only stopping or starting now.
         if (look.Answer == ServerAnswer.Refused && looks >= Patience && !_answered.Contains(look.Node) && !_saidRefused)
         {
             _saidRefused = true;
-            return $"the server of {look.Node} does not let this caller in, so it cannot be seen from here whether it accepts writes "
-                + $"beside the primary; the published primary is watched as ever: {look.Detail}";
+            return $"cannot detect a split brain that involves {look.Node}, because its PostgreSQL refuses the login; "
+                + $"still watching the primary in etcd: {look.Detail}";
         }
 
         if (_answered.Count > 0 || _saidSilent || _inRow.Count < nodes
@@ -41,7 +41,7 @@ internal sealed class DirectSqlNotice(int nodes)
         }
 
         _saidSilent = true;
-        return $"no server answers SQL from here, so two nodes that accept writes would go unseen; the published primary is watched as "
-            + $"ever: {look.Node}: {look.Detail}";
+        return "cannot detect a split brain, because no PostgreSQL server is reachable from this host; "
+            + $"still watching the primary in etcd: {look.Node}: {look.Detail}";
     }
 }

@@ -44,7 +44,7 @@ internal static class HealthConsensus
     {
         if (observer.Report.Votes.FirstOrDefault(v => v.Node == node) is not { } vote)
         {
-            return new NodeVote { Observer = observer.Observer, Evidence = "does not know this node" };
+            return new NodeVote { Observer = observer.Observer, Evidence = "has not probed this node" };
         }
 
         var attempt = observer.AttemptAgeOf(vote);
@@ -62,7 +62,7 @@ internal static class HealthConsensus
             LatencyMs = vote.LatencyMs,
             Evidence = fresh
                 ? vote.Detail
-                : string.Create(CultureInfo.InvariantCulture, $"has not looked for {attempt.TotalSeconds:0.0} s"),
+                : string.Create(CultureInfo.InvariantCulture, $"last probed {attempt.TotalSeconds:0.0} s ago"),
         };
     }
 }
@@ -96,8 +96,8 @@ internal sealed record HealthVerdict(string Node, HealthState State, int Healthy
     /// <summary>True when the quorum says that it is well.</summary>
     public bool IsHealthy => State == HealthState.Healthy;
 
-    /// <summary>The verdict in words, as histories have it.</summary>
+    /// <summary>The verdict as the history shows it.</summary>
     public override string ToString() =>
-        $"{Node} is {State}: {HealthyVotes} of {Votes.Count} voters saw it well, "
-            + $"{Needed} are needed ({string.Join("; ", Votes.Select(v => $"{v.Observer}: {(v.Healthy ? "well" : v.Evidence)}"))})";
+        $"{Node} is {State}: {HealthyVotes} of {Votes.Count} observers report it healthy, "
+            + $"{Needed} needed ({string.Join("; ", Votes.Select(v => $"{v.Observer}: {(v.Healthy ? "healthy" : v.Evidence)}"))})";
 }

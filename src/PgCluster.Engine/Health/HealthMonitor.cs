@@ -120,7 +120,8 @@ internal sealed class HealthMonitor(
         {
             HealthLog.WriteFailed(
                 logger, observer,
-                string.Create(CultureInfo.InvariantCulture, $"no answer within {config.Etcd.Timeout.TotalSeconds:0.###} s (etcd.timeout)"));
+                string.Create(
+                    CultureInfo.InvariantCulture, $"no response within {config.Etcd.Timeout.TotalSeconds:0.###} s (etcd.timeout)"));
         }
     }
 
@@ -137,12 +138,12 @@ internal sealed class HealthMonitor(
 /// <summary>Log messages of monitors (2300) and watches of health (2310). Ids are stable.</summary>
 internal static partial class HealthLog
 {
-    [LoggerMessage(2300, LogLevel.Warning, "What {Observer} sees of the nodes could not be written: {Error}")]
+    [LoggerMessage(2300, LogLevel.Warning, "Could not write the health votes of {Observer} to etcd: {Error}")]
     public static partial void WriteFailed(ILogger logger, string observer, string error);
 
-    [LoggerMessage(2301, LogLevel.Information, "{Observer} sees {Node} {State}: {Detail}")]
+    [LoggerMessage(2301, LogLevel.Information, "Observer {Observer} now reports {Node} as {State}: {Detail}")]
     public static partial void Turned(ILogger logger, string observer, string node, HealthState state, string detail);
 
-    [LoggerMessage(2310, LogLevel.Warning, "Watch of the nodes' health failed; tried again: {Error}")]
+    [LoggerMessage(2310, LogLevel.Warning, "Could not watch the health votes in etcd, retrying: {Error}")]
     public static partial void WatchFailed(ILogger logger, string error);
 }

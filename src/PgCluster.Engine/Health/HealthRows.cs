@@ -65,9 +65,9 @@ internal static class HealthRows
                 Present = view.Present.Contains(name, StringComparer.Ordinal),
                 AgeSeconds = age?.TotalSeconds,
                 SeesHealthy = [.. view.Verdicts.Where(v => v.Votes.Any(o => o.Observer == name && o.Healthy)).Select(v => v.Node)],
-                Evidence = age is not { } old ? "has written nothing"
+                Evidence = age is not { } old ? "has not reported"
                     : old < config.Health.FailoverTimeout ? ""
-                    : string.Create(CultureInfo.InvariantCulture, $"has not looked for {old.TotalSeconds:0.0} s"),
+                    : string.Create(CultureInfo.InvariantCulture, $"last probed {old.TotalSeconds:0.0} s ago"),
             };
         }
     }

@@ -63,7 +63,7 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
     }
 
     private string NoAnswer =>
-        string.Create(CultureInfo.InvariantCulture, $"its agent does not answer within {budget.TotalSeconds:0.###} s");
+        string.Create(CultureInfo.InvariantCulture, $"the agent did not respond within {budget.TotalSeconds:0.###} s");
 
     private static string Describe(NodeConfig node, NodeProbe probe, string error)
     {
@@ -79,7 +79,7 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
 
         if (!probe.PostgresAnswers)
         {
-            parts.Add(string.Create(CultureInfo.InvariantCulture, $"PostgreSQL does not answer at {node.Host}:{node.Port}"));
+            parts.Add(string.Create(CultureInfo.InvariantCulture, $"PostgreSQL does not respond at {node.Host}:{node.Port}"));
         }
 
         return parts.Count > 0 ? string.Join("; ", parts) : $"{probe.Report!.Postgres.Role}, {probe.Report.Postgres.State}";

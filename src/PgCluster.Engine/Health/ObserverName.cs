@@ -15,14 +15,14 @@ internal static class ObserverName
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"'{name}' is no name for an observer: 1 to 63 letters, digits, dots, dashes and underscores") { Target = name };
+                $"'{name}' is not a valid observer name; use 1 to 63 letters, digits, dots, hyphens and underscores") { Target = name };
         }
 
         if (config.Nodes.Any(n => n.Name == name))
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"'{name}' is a node: its agent votes under that name; give the observer another") { Target = name };
+                $"'{name}' is the name of a node; choose another name for the observer") { Target = name };
         }
     }
 }

@@ -24,9 +24,9 @@ internal static class ReadRouter
             .DefaultIfEmpty().Max();
         if (request.ForcePrimary)
         {
-            // Writes go there all the same: that it is out of service is no reason against one who asks for it.
+            // A primary that is out of service still accepts writes, so it may also serve a read that asks for it.
             return primary is not null && Against(primary with { Node = primary.Node with { Suspended = null } }).Count == 0
-                ? Chosen(primary, "the primary was asked for", Considered([]))
+                ? Chosen(primary, "the primary was requested", Considered([]))
                 : throw Nobody(Considered([]), primary is null ? $"{Number(primaries.Length)} primary" : null);
         }
 
@@ -37,14 +37,14 @@ internal static class ReadRouter
         {
             var taken = suitable[pick(suitable.Length)];
             return Chosen(
-                taken, string.Create(CultureInfo.InvariantCulture, $"one of {suitable.Length} at random; {Describe(taken.Node)}"),
+                taken, string.Create(CultureInfo.InvariantCulture, $"chosen at random from {suitable.Length}; {Describe(taken.Node)}"),
                 Considered(standbys));
         }
 
         if (primary is not null && Against(primary).Count == 0
             && !standbys.Any(s => Against(s.Candidate).Count == 0 && HasLagData(s.Candidate.Node, request)))
         {
-            return Chosen(primary, "the primary, because no healthy standby has lag data", Considered(standbys));
+            return Chosen(primary, "the primary was chosen, because no healthy standby reports its lag", Considered(standbys));
         }
 
         throw Nobody(Considered(standbys), null);
@@ -63,7 +63,7 @@ internal static class ReadRouter
             var against = Against(node);
             if (node.Node.Role == NodeRole.Primary && !request.ForcePrimary)
             {
-                against.Add("is the primary; it serves when no standby has lag data, or with ForcePrimary");
+                against.Add("is the primary, which is used only with -ForcePrimary or when no standby reports its lag");
             }
             else if (node.Node.Role != NodeRole.Primary && request.ForcePrimary)
             {
@@ -95,7 +95,7 @@ internal static class ReadRouter
 
         PgClusterException Nobody(IReadOnlyList<ReadVerdict> considered, string? more) => new(
             Reason.NoSuitableNode,
-            $"no suitable node of cluster '{cluster}' to serve the read: "
+            $"no node of cluster '{cluster}' can serve the read: "
                 + $"{string.Join("; ", considered.Where(c => !c.Suitable).Select(c => $"{c.Node} {string.Join(" and ", c.Reasons)}"))}"
                 + $"{(more is null ? "" : $"; there is {more}")}");
     }
@@ -111,12 +111,12 @@ internal static class ReadRouter
         }
         else if (node.Node.State != NodeState.Running && !(node.Node.State == NodeState.NotStreaming && mayDoWithoutStream))
         {
-            against.Add(node.Node.State == NodeState.NotStreaming ? "does not stream" : $"is {node.Node.State}");
+            against.Add(node.Node.State == NodeState.NotStreaming ? "is not streaming" : $"is {node.Node.State}");
         }
 
         if (node.Avoided)
         {
-            against.Add("had too many errors of late");
+            against.Add("has had too many recent errors");
         }
 
         if (node.Node.Suspended is { } suspended)
@@ -132,20 +132,20 @@ internal static class ReadRouter
         if (request.MaxLagBytes is { } bytes && (node.Node.LagBytes ?? long.MaxValue) > bytes)
         {
             against.Add(node.Node.LagBytes is { } lag
-                ? string.Create(CultureInfo.InvariantCulture, $"is {lag} bytes behind, the limit is {bytes}")
+                ? string.Create(CultureInfo.InvariantCulture, $"is {lag} bytes behind (limit {bytes})")
                 : "has an unknown lag in bytes");
         }
 
         if (request.MaxLag is { } limit && (node.Node.LagSeconds ?? double.MaxValue) > limit.TotalSeconds)
         {
             against.Add(node.Node.LagSeconds is { } lag
-                ? string.Create(CultureInfo.InvariantCulture, $"is {lag:0.###} s behind, the limit is {limit.TotalSeconds:0.###} s")
+                ? string.Create(CultureInfo.InvariantCulture, $"is {lag:0.###} s behind (limit {limit.TotalSeconds:0.###} s)")
                 : "has an unknown lag in seconds");
         }
 
         if (request.PastLsn is { } wanted && !HasReplayed(node.Node, wanted))
         {
-            against.Add($"has replayed {node.Node.ReplayLsn ?? "nobody knows what"}, not {wanted}");
+            against.Add($"has not replayed {wanted} (replay position {node.Node.ReplayLsn ?? "unknown"})");
         }
 
         return against;

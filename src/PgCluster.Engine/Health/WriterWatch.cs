@@ -30,9 +30,9 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
         using var gate = new SemaphoreSlim(1, 1);
         foreach (var gone in _nodes.Except(config.Nodes.Select(n => n.Name), StringComparer.Ordinal))
         {
-            // Nobody looks at it any more: a split brain that it was part of would never end.
+            // A removed node is no longer probed, so a split brain that involves it would never end.
             var now = time.GetElapsedTime(_origin);
-            var look = new ServerLook(gone, ServerAnswer.Silent, now, now, Detail: "it is not a member any more");
+            var look = new ServerLook(gone, ServerAnswer.Silent, now, now, Detail: "it was removed from the cluster");
             await TakeAsync(look);
             await TakeAsync(look);
         }

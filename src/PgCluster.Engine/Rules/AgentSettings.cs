@@ -15,7 +15,7 @@ internal static class AgentSettings
     /// <summary>The operator chooses their values. The agent changes one only where the cluster would not work otherwise.</summary>
     public static IReadOnlySet<string> Adjusted { get; } = new HashSet<string>(StringComparer.OrdinalIgnoreCase)
     {
-        // A base backup brings the upstream's address.
+        // A base backup includes the upstream's listen address.
         "listen_addresses",
 
         // Suspended during a failover or an operation.
@@ -24,7 +24,7 @@ internal static class AgentSettings
         // Needed by a standby that synchronizes logical slots.
         "hot_standby_feedback", "wal_level",
 
-        // A standby does not start with less than its primary has.
+        // A standby does not start with lower values than its primary.
         "max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_wal_senders", "max_worker_processes",
     };
 

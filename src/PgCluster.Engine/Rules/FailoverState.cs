@@ -2,58 +2,58 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>Where an agent is in an automatic failover.</summary>
+/// <summary>The phase of an automatic failover, as one agent sees it.</summary>
 internal enum FailoverPhase
 {
-    /// <summary>This agent has no part in a failover, or another node has taken over.</summary>
+    /// <summary>This agent has no part in a failover, or another node has been promoted.</summary>
     None = 0,
 
-    /// <summary>This node leads or led last, and its server has ended unexpectedly.</summary>
+    /// <summary>This node is or was the last leader, and its server has exited unexpectedly.</summary>
     PrimaryDown,
 
-    /// <summary>This node stops its primary: it has lost the lease, is unfit to lead, or shuts down.</summary>
+    /// <summary>This node is stopping its primary because it has lost the lease, is unhealthy, or is shutting down.</summary>
     SteppingDown,
 
     /// <summary>The primary could not be started in place.</summary>
     StartFailed,
 
-    /// <summary>The leader has been silent for most of its lease. Its PostgreSQL may still serve clients.</summary>
+    /// <summary>The leader has sent no heartbeat for most of its lease. Its PostgreSQL may still serve clients.</summary>
     LeaderSilent,
 
-    /// <summary>The leader is silent, and its PostgreSQL does not answer either.</summary>
+    /// <summary>The leader sends no heartbeats, and its PostgreSQL does not respond either.</summary>
     LeaderUnreachable,
 
-    /// <summary>The leader has been silent for so long that its guard has killed its server.</summary>
+    /// <summary>The leader has sent no heartbeat for so long that its software watchdog has killed its server.</summary>
     LeaderKilled,
 
-    /// <summary>This node has won the election, and is taking the lease and being promoted.</summary>
+    /// <summary>This node has won the election, and is acquiring the lease and being promoted.</summary>
     Elected,
 
-    /// <summary>This node won the election, but did not get the lease or could not be promoted.</summary>
+    /// <summary>This node won the election, but could not acquire the lease or be promoted.</summary>
     NotPromoted,
 
     /// <summary>This node has been promoted and published.</summary>
     Promoted,
 
-    /// <summary>The same primary serves again.</summary>
+    /// <summary>The same primary serves clients again.</summary>
     Recovered,
 }
 
-/// <summary>An agent's part in an automatic failover. It changes only by the moves below, and <see cref="PauseRule"/> reads it.</summary>
+/// <summary>An agent's part in an automatic failover. Only the methods below change it, and <see cref="PauseRule"/> reads it.</summary>
 /// <param name="Term">The term of the lost leader. Every agent derives the id of the pause from it.</param>
 internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, string Term = "")
 {
-    /// <summary>The silent leader.</summary>
+    /// <summary>The leader whose heartbeats are missing.</summary>
     private string? Suspect { get; init; }
 
-    /// <summary>The postmaster that has ended, of which a round may still have a probe; 0 when unknown.</summary>
+    /// <summary>The pid of the postmaster that exited; 0 when unknown. A round may still hold an earlier probe of it.</summary>
     private int EndedPostmaster { get; init; }
 
     private bool IsOwnOutage => Phase is FailoverPhase.PrimaryDown or FailoverPhase.SteppingDown;
 
     private bool IsSuspicion => Phase is FailoverPhase.LeaderSilent or FailoverPhase.LeaderUnreachable or FailoverPhase.LeaderKilled;
 
-    /// <summary>The postmaster of this leader has exited. During a promotion, the pause of the election stays.</summary>
+    /// <summary>The postmaster of this leader has exited. During a promotion, the election's pause stays in effect.</summary>
     public FailoverState PostmasterExited(string term, int postmaster) =>
         Phase == FailoverPhase.Elected ? this : new(FailoverPhase.PrimaryDown, term) { EndedPostmaster = postmaster };
 
@@ -62,7 +62,7 @@ internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, s
 
     public FailoverState StepDown(string term) => Phase == FailoverPhase.Elected ? this : new(FailoverPhase.SteppingDown, term);
 
-    /// <summary>The agent's start of the primary has ended.</summary>
+    /// <summary>The agent's attempt to start the primary has finished.</summary>
     public FailoverState StartEnded(bool succeeded) =>
         IsOwnOutage ? new(succeeded ? FailoverPhase.Recovered : FailoverPhase.StartFailed, Term) : this;
 
@@ -70,10 +70,10 @@ internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, s
     public FailoverState PrimaryServes(int postmaster) =>
         IsOwnOutage && postmaster != EndedPostmaster ? new(FailoverPhase.Recovered, Term) : this;
 
-    /// <summary>A round has found that another node leads.</summary>
-    /// <param name="suspected">Time until its silence makes it suspect; null when its silence proves nothing.</param>
-    /// <param name="killed">Time until its guard has killed its server.</param>
-    /// <param name="mayBeReplaced">False while no node would take over from it.</param>
+    /// <summary>A round has found that another node is the leader.</summary>
+    /// <param name="suspected">Time until the leader is suspected of failure; null when missing heartbeats prove nothing.</param>
+    /// <param name="killed">Time until the leader's software watchdog has killed its server.</param>
+    /// <param name="mayBeReplaced">False while no node would be promoted in its place.</param>
     public FailoverState OtherLeads(LeaderRecord leader, TimeSpan? suspected, TimeSpan? killed, bool mayBeReplaced)
     {
         var isSilent = suspected == TimeSpan.Zero;
@@ -85,7 +85,7 @@ internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, s
 
         if (IsSuspicion && !isStillSilent)
         {
-            // A successor resumes the poolers when they point to it. A leader that is back does not know of the pause.
+            // A new leader resumes the poolers when they point to it. A leader that recovers does not know about the pause.
             return leader.Node == Suspect ? new(FailoverPhase.Recovered, Term) : new();
         }
 
@@ -95,7 +95,7 @@ internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, s
             : new(FailoverPhase.LeaderSilent, leader.Term) { Suspect = leader.Node };
     }
 
-    /// <summary>The PostgreSQL of the silent leader of that term has not answered.</summary>
+    /// <summary>The PostgreSQL of the suspected leader of that term has not responded.</summary>
     public FailoverState LeaderDidNotAnswer(string term) =>
         Phase == FailoverPhase.LeaderSilent && Term == term ? this with { Phase = FailoverPhase.LeaderUnreachable } : this;
 

@@ -4,15 +4,14 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Whether agents may bring up a cluster that nobody has initialised. They may when everything is known and nothing is in doubt: every
-/// agent has reported, no server ran before its agent came, all servers are of one database system, and exactly one of them is not a
-/// standby. Servers that somebody else has started are somebody else's: a person says with Initialize-PgCluster that they are to be taken
-/// over, after everything was checked.
+/// Decides whether the agents may initialize a cluster without an operator. They may only when nothing is in doubt: every agent has
+/// reported, no server was running before its agent started, all servers have the same system identifier, and exactly one is not a standby.
+/// Servers that another program started are adopted only by Initialize-PgCluster, which checks them first.
 /// </summary>
 internal static class FirstStartRule
 {
-    /// <summary>Why the agents have to wait; null when they need not.</summary>
-    /// <param name="reports">What the agents have said of their servers.</param>
+    /// <summary>The reason why the agents must wait; null when they may initialize the cluster.</summary>
+    /// <param name="reports">The agents' reports on their servers.</param>
     public static string? WhyWait(ClusterConfig config, IReadOnlyList<NodeReport> reports)
     {
         var nodes = config.Nodes.Select(n => (n.Name, Report: reports.FirstOrDefault(r => r.Name == n.Name))).ToArray();
@@ -21,14 +20,14 @@ internal static class FirstStartRule
         var unclear = Names(nodes.Where(n => n.Report is { Postgres.Data: DataDirectoryState.Unknown or DataDirectoryState.Other }));
         var servers = nodes.Where(n => n.Report is { Postgres.Data: DataDirectoryState.Cluster }).ToArray();
         var primaries = servers.Where(n => n.Report!.Postgres.Role != NodeRole.Standby).ToArray();
-        return found.Length > 0 ? $"{found} ran already before its agent came"
+        return found.Length > 0 ? $"PostgreSQL on {found} was running before its agent started; run Initialize-PgCluster to adopt it"
             : silent.Length > 0 ? $"the agent of {silent} has not reported yet"
-            : unclear.Length > 0 ? $"what the data directory of {unclear} holds is not clear"
-            : servers.Length == 0 ? "there is no server yet: Initialize-PgCluster -New makes the first one"
+            : unclear.Length > 0 ? $"the content of the data directory of {unclear} is not recognized"
+            : servers.Length == 0 ? "no node has a database yet; run Initialize-PgCluster -New to create one"
             : servers.Select(n => n.Report!.Postgres.SystemIdentifier).Distinct(StringComparer.Ordinal).Count() > 1
-                ? $"{Names(servers)} are not of one cluster"
+                ? $"{Names(servers)} have different system identifiers"
             : primaries.Length == 0 ? $"{Names(servers)} are standbys, and there is no primary"
-            : primaries.Length > 1 ? $"{Names(primaries)} are each no standby, and only one can be the primary"
+            : primaries.Length > 1 ? $"{Names(primaries)} have the data directories of primaries, but a cluster can have only one"
             : null;
     }
 

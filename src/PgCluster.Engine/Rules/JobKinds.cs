@@ -10,6 +10,6 @@ internal static class JobKinds
 
     public const string BaseBackup = "base backup";
 
-    /// <summary>True when the job starts the server as it is. Every other job owns the data directory until it ends.</summary>
+    /// <summary>True when the job only starts the server. Every other job owns the data directory until it finishes.</summary>
     public static bool OnlyStarts(this NodeJob job) => job is { Kind: Start, Upstream: null };
 }

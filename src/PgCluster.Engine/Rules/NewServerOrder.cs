@@ -3,8 +3,8 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>The first server of a new cluster, as its agent is asked to make it.</summary>
-/// <param name="Operation">Id of the operation it is made for: only what carries it is put in place or removed.</param>
+/// <summary>The request to an agent to create the first server of a new cluster.</summary>
+/// <param name="Operation">The operation's id. Only a directory that is marked with it is moved into place or removed.</param>
 /// <param name="Locale">initdb's --locale.</param>
 /// <param name="Encoding">initdb's --encoding.</param>
 /// <param name="Settings">Lines of postgresql.conf.</param>
@@ -12,23 +12,23 @@ namespace PgCluster.Engine.Rules;
 internal sealed record NewServerOrder(
     string Operation, string Locale, string Encoding, IReadOnlyList<string> Settings, IReadOnlyList<string> Access)
 {
-    private const int FewestSenders = 10;
+    private const int MinSenders = 10;
 
-    /// <summary>Senders and slots that are left beyond one for each other node: a copy takes two.</summary>
+    /// <summary>WAL senders and slots in addition to one for each node. A base backup uses two.</summary>
     private const int Spare = 4;
 
-    /// <summary>The order for a node of a cluster.</summary>
+    /// <summary>The request for one node of a cluster.</summary>
     public static NewServerOrder For(ClusterConfig config, NodeConfig node, string operation, string locale, string encoding) =>
         new NewServerOrder(operation, locale, encoding, SettingsOf(config, node), NewServerAccess.Of(config));
 
     private static string[] SettingsOf(ClusterConfig config, NodeConfig node)
     {
-        var senders = Math.Max(FewestSenders, config.Nodes.Count + Spare);
+        var senders = Math.Max(MinSenders, config.Nodes.Count + Spare);
         return
         [
             $"port = {Text(node.Port)}",
 
-            // The copies take these lines over, each on a host of its own: an address of this one would be wrong there.
+            // Standbys on other hosts inherit these lines with the base backup, so this host's address would be wrong there.
             $"listen_addresses = '{(HostPort.IsLoopback(node.Host) ? node.Host : "*")}'",
             "wal_level = replica",
             "hot_standby = on",
@@ -36,7 +36,7 @@ internal sealed record NewServerOrder(
             $"max_wal_senders = {Text(senders)}",
             $"max_replication_slots = {Text(senders)}",
 
-            // With the default of 5 s a standby may come back that late after its primary did, and commits wait for it.
+            // With the default of 5 s, a standby may reconnect that long after its primary restarts, while commits wait for it.
             "wal_retrieve_retry_interval = 200ms",
             "password_encryption = 'scram-sha-256'",
             .. QuorumCommit(config),
@@ -54,7 +54,7 @@ internal sealed record NewServerOrder(
         $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
 
     /// <summary>
-    /// In the other modes the leader writes the list. Every node gets this line, and a primary's own name does not count.
+    /// Only for mode manual: otherwise the leader writes the list. Every node gets this line; a primary ignores its own name.
     /// </summary>
     private static string[] QuorumCommit(ClusterConfig config) =>
         config.Synchronous.Mode == SynchronousMode.Manual
@@ -64,12 +64,12 @@ internal sealed record NewServerOrder(
 }
 
 /// <summary>
-/// pg_hba.conf of a new cluster: over its sockets who the operating system says one is, over the network the hosts of the configuration,
-/// with a password. Without a password file nobody has a password, which only does where all nodes are on one machine.
+/// The pg_hba.conf of a new cluster: peer authentication on the Unix socket, and passwords for the configured hosts. Without a password
+/// file every connection is trusted, which is acceptable only when all nodes are on one machine.
 /// </summary>
 internal static class NewServerAccess
 {
-    /// <summary>True when roles have passwords: the configuration names the file that has them.</summary>
+    /// <summary>True when SQL roles have passwords, that is, when postgres.password_file is set.</summary>
     public static bool HasPasswords(ClusterConfig config) => config.Postgres.PasswordFile.Length > 0;
 
     /// <summary>True when the nodes verify each other's servers, which then use the agents' certificates from their first start.</summary>
@@ -79,17 +79,17 @@ internal static class NewServerAccess
     public static IEnumerable<string> OfApplications(ClusterConfig config, bool tls) =>
         config.Postgres.AllowFrom.Select(network => $"{(tls ? "hostssl" : "host")} all all {HostPort.NetworkOf(network)} scram-sha-256");
 
-    /// <summary>The lines that admit the agent and the standby of a host, for a pg_hba.conf that exists already.</summary>
+    /// <summary>The lines that admit a host's agent and standby, to be added to an existing pg_hba.conf.</summary>
     public static IEnumerable<string> OfMember(PostgresConfig config, string host) =>
     [
         $"host all {Quote(config.User)} {Address(host)} scram-sha-256",
         $"host replication {Quote(config.ReplicationUser)} {Address(host)} scram-sha-256",
     ];
 
-    /// <summary>The line that admits the pooler of a host there.</summary>
+    /// <summary>The line that admits a host's pooler, to be added to an existing pg_hba.conf.</summary>
     public static string OfPooler(string host) => $"host all all {Address(host)} scram-sha-256";
 
-    /// <summary>Its lines.</summary>
+    /// <summary>All lines of the file.</summary>
     public static IReadOnlyList<string> Of(ClusterConfig config)
     {
         var method = HasPasswords(config) ? "scram-sha-256" : "trust";

@@ -4,15 +4,15 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// In which order nodes are restarted. Standbys one after the other, those that no commit waits for first; the primary last, so that it is
-/// done when everything else has shown that it comes back. The other way round where a setting goes down that a standby must have at least
-/// as large as its primary (max_connections and the like): a standby that has less stops replaying.
+/// Orders a rolling restart. Asynchronous standbys go first, then synchronous standbys. The primary goes last, after the others have shown
+/// that they start again. The primary goes first when a setting such as max_connections is lowered, because a standby with a lower value
+/// than its primary stops replaying WAL.
 /// </summary>
 internal static class RestartRule
 {
     /// <summary>Orders the chosen nodes.</summary>
-    /// <param name="nodes">Every node that answers: those that are not restarted have to cope too.</param>
-    /// <param name="chosen">Those that are restarted.</param>
+    /// <param name="nodes">Every node that responds. Nodes that are not restarted must also tolerate the new values.</param>
+    /// <param name="chosen">The nodes to restart.</param>
     public static RestartSequence Decide(IReadOnlyList<RestartNode> nodes, IReadOnlyCollection<string> chosen)
     {
         RestartNode[] standbys =
@@ -31,11 +31,11 @@ internal static class RestartRule
 
         RestartNode[] reversed = [.. last, .. standbys];
         return last.Length > 0 && FirstShortage(nodes, primary, reversed) is null
-            ? Explain(reversed, $"{shortage.Value.Setting} goes down, and a standby must not have less than its primary")
+            ? Explain(reversed, $"{shortage.Value.Setting} is being lowered, and a standby must not have a lower value than its primary")
             : new RestartSequence([.. natural.Select(n => (n.Name, ""))], shortage.Value.Text);
     }
 
-    /// <summary>The first standby that would have less of a setting than the primary, on the way or in the end, and has not now.</summary>
+    /// <summary>The first standby whose value of a setting would fall below the primary's, during or after the restarts.</summary>
     private static (string Setting, string Text)? FirstShortage(
         IReadOnlyList<RestartNode> nodes, RestartNode? primary, IReadOnlyList<RestartNode> order)
     {
@@ -57,9 +57,9 @@ internal static class RestartRule
                 {
                     return (shortage.Setting, string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{standby.Name} would have {shortage.Setting} = {shortage.Has} while {primary.Name}, the primary, "
-                            + $"has {shortage.Needs}: it stops replaying then. Let both have it, and restart both; "
-                            + $"one that goes up and one that goes down at the same time take two rounds"));
+                        $"{standby.Name} would stop replaying WAL, because it would have {shortage.Setting} = {shortage.Has} "
+                            + $"while the primary {primary.Name} has {shortage.Needs}; set the same value on both and restart both, "
+                            + $"and apply increases and decreases in separate restarts"));
                 }
             }
         }
@@ -72,26 +72,25 @@ internal static class RestartRule
 
     private static string Place(RestartNode node, string? whyPrimaryFirst) => (node.IsPrimary, whyPrimaryFirst) switch
     {
-        (true, null) => "the primary, in place, after the standbys",
-        (true, _) => $"the primary, in place, first: {whyPrimaryFirst}",
-        (false, null) =>
-            node.IsSynchronous ? "a synchronous standby, after those that no commit waits for" : "a standby that no commit waits for",
-        _ => "a standby, after the primary",
+        (true, null) => "the primary, restarted in place after the standbys",
+        (true, _) => $"the primary, restarted in place first because {whyPrimaryFirst}",
+        (false, null) => node.IsSynchronous ? "a synchronous standby, restarted after the asynchronous ones" : "an asynchronous standby",
+        _ => "a standby, restarted after the primary",
     };
 
-    /// <summary>A setting that waits for a restart, in words.</summary>
+    /// <summary>Formats a setting that is pending a restart.</summary>
     internal static string Describe(State.PendingSetting setting) => $"{setting.Name}: {setting.Value} -> {setting.NewValue ?? "unknown"}";
 }
 
-/// <summary>A node, as far as the order of restarts depends on it.</summary>
+/// <summary>The facts about a node that determine the order of restarts.</summary>
 /// <param name="IsPrimary">True for the primary.</param>
-/// <param name="IsSynchronous">True for a standby that commits wait for.</param>
+/// <param name="IsSynchronous">True for a synchronous standby.</param>
 /// <param name="Limits">Its <see cref="PostgresStatus.HotStandbyLimits"/>.</param>
-/// <param name="Pending">Its settings that wait for a restart.</param>
+/// <param name="Pending">Its settings that are pending a restart.</param>
 internal sealed record RestartNode(
     string Name, bool IsPrimary, bool IsSynchronous, IReadOnlyDictionary<string, long> Limits, IReadOnlyList<PendingSetting> Pending)
 {
-    /// <summary>Its limits as they are, or as they will be after a restart; without those whose value is not known.</summary>
+    /// <summary>The node's limits now or after a restart. Limits with an unknown value are omitted.</summary>
     public IReadOnlyDictionary<string, long> LimitsWhen(bool restarted) => !restarted ? Limits : Limits
         .Select(limit => (limit.Key,
             Value: Pending.FirstOrDefault(p => p.Name == limit.Key) is not { } pending ? limit.Value
@@ -101,7 +100,7 @@ internal sealed record RestartNode(
         .ToDictionary(limit => limit.Key, limit => limit.Value!.Value, StringComparer.Ordinal);
 }
 
-/// <summary>Which nodes are restarted, in order.</summary>
-/// <param name="Nodes">Each with why it comes at its place.</param>
-/// <param name="Obstacle">Why no order is sound, in words; null when this one is.</param>
+/// <summary>The nodes to restart, in order.</summary>
+/// <param name="Nodes">Each node with the reason for its position.</param>
+/// <param name="Obstacle">The reason why no order is safe; null when this order is safe.</param>
 internal sealed record RestartSequence(IReadOnlyList<(string Node, string Why)> Nodes, string? Obstacle);

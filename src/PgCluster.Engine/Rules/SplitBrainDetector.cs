@@ -3,57 +3,57 @@ using System.Globalization;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Says when two servers accept writes at the same time. One look proves nothing: a primary that answered may have stopped before the next
-/// one answered. The rule: between two looks in a row that find a server accepting writes on the same timeline, it accepted them all along.
-/// Two servers for which these spans have a moment in common are a split brain. A server leaves it with an answer that it is a standby, or
-/// with two looks in a row without an answer.
+/// Detects two servers that accept writes at the same time. One probe proves nothing, because the first server may have stopped before the
+/// second responded. When two consecutive probes find a server writable on the same timeline, it was writable for the whole span between
+/// them. Overlapping spans of two servers prove a split brain. A server leaves the split brain when it reports that it is a standby, or
+/// misses two consecutive probes.
 /// </summary>
 internal sealed class SplitBrainDetector
 {
     private readonly Dictionary<string, Span> _spans = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, ServerLook> _writers = new(StringComparer.Ordinal);
 
-    /// <summary>Takes in a look, each node's in order; what changed by it, null when nothing did.</summary>
-    public SplitBrainChange? Take(ServerLook look)
+    /// <summary>Processes a probe, and returns the resulting change or null. Each node's probes must arrive in order.</summary>
+    public SplitBrainChange? Take(ServerLook probe)
     {
-        var span = _spans[look.Node] = Next(_spans.GetValueOrDefault(look.Node), look);
-        if (look.Answer == ServerAnswer.Writes)
+        var span = _spans[probe.Node] = Next(_spans.GetValueOrDefault(probe.Node), probe);
+        if (probe.Answer == ServerAnswer.Writes)
         {
-            return Writes(look, span);
+            return Writes(probe, span);
         }
 
-        var gone = look.Answer == ServerAnswer.Standby || span.SilentLooks >= 2;
-        if (!gone || !_writers.ContainsKey(look.Node))
+        var gone = probe.Answer == ServerAnswer.Standby || span.MissedProbes >= 2;
+        if (!gone || !_writers.ContainsKey(probe.Node))
         {
             return null;
         }
 
         var before = _writers.Values.ToArray();
-        _writers.Remove(look.Node);
+        _writers.Remove(probe.Node);
         if (_writers.Count > 1)
         {
-            return new SplitBrainChange([.. _writers.Values], Over: false, $"{Left(look)}; {Describe(_writers.Values)}");
+            return new SplitBrainChange([.. _writers.Values], Over: false, $"{DescribeExit(probe)}; {Describe(_writers.Values)}");
         }
 
         _writers.Clear();
-        return new SplitBrainChange(before, Over: true, Left(look));
+        return new SplitBrainChange(before, Over: true, DescribeExit(probe));
     }
 
-    private SplitBrainChange? Writes(ServerLook look, Span span)
+    private SplitBrainChange? Writes(ServerLook probe, Span span)
     {
-        if (_writers.ContainsKey(look.Node))
+        if (_writers.ContainsKey(probe.Node))
         {
-            _writers[look.Node] = look;
+            _writers[probe.Node] = probe;
             return null;
         }
 
-        var others = _spans.Values.Where(s => s.Last.Node != look.Node && s.Overlaps(span)).Select(s => s.Last).ToArray();
+        var others = _spans.Values.Where(s => s.Last.Node != probe.Node && s.Overlaps(span)).Select(s => s.Last).ToArray();
         if (others.Length == 0)
         {
             return null;
         }
 
-        foreach (var writer in others.Append(look))
+        foreach (var writer in others.Append(probe))
         {
             _writers[writer.Node] = writer;
         }
@@ -61,64 +61,64 @@ internal sealed class SplitBrainDetector
         return new SplitBrainChange([.. _writers.Values], Over: false, Describe(_writers.Values));
     }
 
-    private static Span Next(Span? before, ServerLook look) => look.Answer switch
+    private static Span Next(Span? before, ServerLook probe) => probe.Answer switch
     {
-        ServerAnswer.Writes when before is { Last: { Answer: ServerAnswer.Writes } last } && last.Timeline == look.Timeline =>
-            before with { Until = look.StartedAt, Last = look },
+        ServerAnswer.Writes when before is { Last: { Answer: ServerAnswer.Writes } last } && last.Timeline == probe.Timeline =>
+            before with { Until = probe.StartedAt, Last = probe },
 
-        // Known only for the moment of the answer: the span is empty until the next look confirms it.
-        ServerAnswer.Writes => new Span(look.EndedAt, null, look, 0),
-        ServerAnswer.Standby => new Span(look.EndedAt, null, look, 0),
-        _ => new Span(look.EndedAt, null, look, (before?.SilentLooks ?? 0) + 1),
+        // One probe proves only one moment. The span is empty until the next probe confirms it.
+        ServerAnswer.Writes => new Span(probe.EndedAt, null, probe, 0),
+        ServerAnswer.Standby => new Span(probe.EndedAt, null, probe, 0),
+        _ => new Span(probe.EndedAt, null, probe, (before?.MissedProbes ?? 0) + 1),
     };
 
     private static string Describe(IEnumerable<ServerLook> writers) => string.Join(
         ", ",
         writers.Select(w => string.Create(CultureInfo.InvariantCulture, $"{w.Node} accepts writes on timeline {w.Timeline} at {w.Lsn}")));
 
-    private static string Left(ServerLook look) =>
-        look.Answer == ServerAnswer.Standby ? $"{look.Node} is a standby" : $"{look.Node} does not answer any more: {look.Detail}";
+    private static string DescribeExit(ServerLook probe) =>
+        probe.Answer == ServerAnswer.Standby ? $"{probe.Node} is now a standby" : $"{probe.Node} no longer responds: {probe.Detail}";
 
-    /// <summary>How long a server has surely accepted writes.</summary>
-    /// <param name="Since">When the first look that found it so had its answer.</param>
-    /// <param name="Until">When the latest of them was sent; null when there was only one.</param>
-    /// <param name="Last">The latest look.</param>
-    /// <param name="SilentLooks">Looks in a row without an answer.</param>
-    private sealed record Span(TimeSpan Since, TimeSpan? Until, ServerLook Last, int SilentLooks)
+    /// <summary>The span in which a server is proven to have accepted writes.</summary>
+    /// <param name="Since">When the first probe that found it writable returned.</param>
+    /// <param name="Until">When the latest such probe was sent; null when there was only one.</param>
+    /// <param name="Last">The latest probe.</param>
+    /// <param name="MissedProbes">The number of consecutive probes without a response.</param>
+    private sealed record Span(TimeSpan Since, TimeSpan? Until, ServerLook Last, int MissedProbes)
     {
         public bool Overlaps(Span other) =>
             Until is { } until && other.Until is { } otherUntil && Since <= otherUntil && other.Since <= until;
     }
 }
 
-/// <summary>What a server answered when it was asked itself, by SQL.</summary>
+/// <summary>The result of a direct SQL probe of a server.</summary>
 internal enum ServerAnswer
 {
-    /// <summary>Nothing, in time: down, starting, stopping, frozen or cut off.</summary>
+    /// <summary>No response in time: the server is down, starting, stopping, frozen or unreachable.</summary>
     Silent = 0,
 
-    /// <summary>It is there and does not let this caller in.</summary>
+    /// <summary>The server is running but refuses this caller's login.</summary>
     Refused,
 
-    /// <summary>It is in recovery: it accepts no writes.</summary>
+    /// <summary>The server is in recovery and accepts no writes.</summary>
     Standby,
 
-    /// <summary>It is not in recovery: it accepts writes.</summary>
+    /// <summary>The server is not in recovery and accepts writes.</summary>
     Writes,
 }
 
-/// <summary>One look at one server.</summary>
-/// <param name="Answer">What it answered.</param>
-/// <param name="StartedAt">When it was asked, by the looker's monotonic clock.</param>
-/// <param name="EndedAt">When the answer was there, or given up.</param>
-/// <param name="Timeline">Timeline it writes; 0 unless it accepts writes.</param>
-/// <param name="Lsn">How far it had written; null unless it accepts writes.</param>
-/// <param name="Detail">Why there is no answer; empty when there is one.</param>
+/// <summary>One probe of one server.</summary>
+/// <param name="Answer">The result.</param>
+/// <param name="StartedAt">When the probe was sent, by the caller's monotonic clock.</param>
+/// <param name="EndedAt">When the probe returned or timed out.</param>
+/// <param name="Timeline">The server's timeline; 0 unless it accepts writes.</param>
+/// <param name="Lsn">The server's write position; null unless it accepts writes.</param>
+/// <param name="Detail">The reason for a missing response; empty when the server responded.</param>
 internal sealed record ServerLook(
     string Node, ServerAnswer Answer, TimeSpan StartedAt, TimeSpan EndedAt, int Timeline = 0, Lsn? Lsn = null, string Detail = "");
 
-/// <summary>A change of what <see cref="SplitBrainDetector"/> knows.</summary>
-/// <param name="Writers">The nodes that accept writes at the same time, as each was last seen; at the end, those that did.</param>
-/// <param name="Over">True when at most one of them accepts writes any more.</param>
-/// <param name="Evidence">In words.</param>
+/// <summary>The beginning, a change or the end of a split brain.</summary>
+/// <param name="Writers">The latest probe of each node that accepts writes. At the end, the nodes that did.</param>
+/// <param name="Over">True when at most one of them still accepts writes.</param>
+/// <param name="Evidence">The explanation for users.</param>
 internal sealed record SplitBrainChange(IReadOnlyList<ServerLook> Writers, bool Over, string Evidence);

@@ -2,23 +2,23 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>A setting of which a standby has less than its primary.</summary>
+/// <summary>A setting whose value is lower on a standby than on its primary.</summary>
 /// <param name="Has">The standby's value.</param>
-/// <param name="Needs">The primary's.</param>
+/// <param name="Needs">The primary's value.</param>
 internal readonly record struct StandbyShortage(string Setting, long Has, long Needs)
 {
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Setting} = {Has}, and its primary has {Needs}");
+    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Setting} = {Has}, but the primary has {Needs}");
 }
 
 /// <summary>
-/// A standby has max_connections, max_worker_processes, max_wal_senders, max_prepared_transactions and max_locks_per_transaction at least
-/// as large as its primary: else it stops replaying, and does not start again. Whoever compares them asks here.
+/// Compares max_connections, max_worker_processes, max_wal_senders, max_prepared_transactions and max_locks_per_transaction. A standby with
+/// a lower value than its primary stops replaying WAL and does not start again.
 /// </summary>
 internal static class StandbyLimits
 {
-    /// <summary>Of which settings the standby has too little; what is not known of either is left out.</summary>
-    /// <param name="standby">Values of the standby.</param>
-    /// <param name="primary">Values of the primary, as it has them or as pg_control keeps them.</param>
+    /// <summary>The settings that are too low on the standby. A setting that is unknown on either side is omitted.</summary>
+    /// <param name="standby">The standby's values.</param>
+    /// <param name="primary">The primary's values, from the running server or from pg_control.</param>
     public static IReadOnlyList<StandbyShortage> Compare(
         IReadOnlyDictionary<string, long> standby, IReadOnlyDictionary<string, long> primary)
     {

@@ -1,19 +1,16 @@
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The account of a set of writers: what each one tried, what was acknowledged and when, and, once the table is read back, what became of
-/// it. Each writer numbers its commits from 1 and has at most one in flight, so memory grows with the errors and not with the commits. Safe
-/// for writers on any number of threads.
+/// Records the commits of test writers: which were sent, when they were acknowledged, and which are in the table afterwards. Each writer
+/// numbers its commits from 1 and has at most one in flight, so memory grows with the errors and not with the commits. Thread-safe.
 /// </summary>
 internal sealed class WriteLedger
 {
-    /// <summary>
-    /// A writer that is without an acknowledgement for this much longer than the gap lasted was not served when others were: it hung.
-    /// </summary>
+    /// <summary>A writer counts as hung when it waits this much longer for an acknowledgement than the write gap lasted.</summary>
     public static readonly TimeSpan HangAfterGap = TimeSpan.FromSeconds(10);
 
-    // A message may have a number in it that is another one each time.
-    private const int MostTexts = 20;
+    // Limits the distinct error texts, because a message may contain a number that differs each time.
+    private const int MaxErrorTexts = 20;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, (long Count, long First, long Last)> _texts = [];
@@ -32,9 +29,8 @@ internal sealed class WriteLedger
     private CommitSeries? _series;
     private Verification? _verification;
 
-    /// <summary>Opens the account.</summary>
-    /// <param name="writers">How many writers; they are numbered from 0.</param>
-    /// <param name="time">The clock of every interval.</param>
+    /// <param name="writers">The number of writers. They are numbered from 0.</param>
+    /// <param name="time">The clock that measures every interval.</param>
     public WriteLedger(int writers, TimeProvider time)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(writers, 1);
@@ -42,7 +38,7 @@ internal sealed class WriteLedger
         _writers = [.. Enumerable.Range(0, writers).Select(_ => new Writer())];
     }
 
-    /// <summary>Starts the timeline: gaps, the longest commit and the duration count from now on.</summary>
+    /// <summary>Starts the measurement of gaps, the longest commit and the duration.</summary>
     public void Begin()
     {
         lock (_gate)
@@ -69,7 +65,7 @@ internal sealed class WriteLedger
         var own = _writers[writer];
         lock (_gate)
         {
-            // Read inside the lock: else two acknowledgements could change places and the time between them would be lost.
+            // Read the clock inside the lock. Otherwise two acknowledgements could be reordered, and the gap between them lost.
             var now = _time.GetTimestamp();
             own.Settled = own.Sent;
             _commits++;
@@ -87,9 +83,7 @@ internal sealed class WriteLedger
         }
     }
 
-    /// <summary>
-    /// The commit that the writer sent last ended in an error: whether it is in the database shows when the table is read back.
-    /// </summary>
+    /// <summary>The writer's last commit returned an error. Verification shows whether it is in the database.</summary>
     public void Fail(int writer, string error)
     {
         var own = _writers[writer];
@@ -110,12 +104,12 @@ internal sealed class WriteLedger
         }
     }
 
-    /// <summary>A writer has a connection again.</summary>
+    /// <summary>A writer has reconnected.</summary>
     public void Reconnect() => Interlocked.Increment(ref _reconnects);
 
     /// <summary>
-    /// Ends the timeline. An acknowledgement that came after <paramref name="stopAskedAt"/> has closed the last gap already; without one
-    /// the gap lasts until then, or until now when a commit is still in flight.
+    /// Ends the measurement. An acknowledgement after <paramref name="stopAskedAt"/> has already closed the last gap. Without one, the gap
+    /// lasts until that moment, or until now if a commit is still in flight.
     /// </summary>
     /// <param name="stopAskedAt">The clock's timestamp when the writers were asked to stop.</param>
     public void End(long stopAskedAt)
@@ -139,10 +133,10 @@ internal sealed class WriteLedger
         }
     }
 
-    /// <summary>Begins to compare with the table, anew when reading it failed half way. The writers must have ended.</summary>
+    /// <summary>Starts the comparison with the table, or restarts it after a failed read. The writers must have stopped.</summary>
     public void BeginVerification()
     {
-        // A commit that is neither acknowledged nor failed would be taken for an acknowledged one.
+        // A commit that is neither acknowledged nor failed would be counted as acknowledged.
         if (_writers.Any(w => w.Settled < w.Sent))
         {
             throw new InvalidOperationException("a commit is still in flight");
@@ -151,19 +145,20 @@ internal sealed class WriteLedger
         _verification = new Verification(_writers.Select(w => w.Sent));
     }
 
-    /// <summary>A row of the table.</summary>
+    /// <summary>Records one row that was read from the table.</summary>
     public void Verify(int writer, long number)
     {
         var verification = _verification ?? throw new InvalidOperationException("the verification has not begun");
         if (writer < 0 || writer >= _writers.Length || number < 1 || number > _writers[writer].Sent)
         {
-            throw new PgClusterException(Reason.Internal, $"the table holds a row that no writer sent: writer {writer}, number {number}");
+            throw new PgClusterException(
+                Reason.Internal, $"the test table has a row that no writer sent (writer {writer}, number {number})");
         }
 
         verification.Add(writer, number);
     }
 
-    /// <summary>What the writers saw, and what the table says about it.</summary>
+    /// <summary>Combines the writers' observations with the result of the verification.</summary>
     public WriteGapReport ToReport()
     {
         var verification = _verification ?? throw new InvalidOperationException("the table was not read back");
@@ -209,7 +204,7 @@ internal sealed class WriteLedger
     {
         _errors++;
         var now = _time.GetTimestamp();
-        var text = _texts.Count < MostTexts || _texts.ContainsKey(error) ? error : "others";
+        var text = _texts.Count < MaxErrorTexts || _texts.ContainsKey(error) ? error : "other errors";
         var (count, first, _) = _texts.GetValueOrDefault(text, (0, now, now));
         _texts[text] = (count + 1, first, now);
     }
@@ -222,7 +217,7 @@ internal sealed class WriteLedger
 
         public long SentAt { get; set; }
 
-        /// <summary>When the commit was first sent that it waits for, failed attempts included; null while it rests.</summary>
+        /// <summary>When the writer began to wait for an acknowledgement, including failed attempts; null between commits.</summary>
         public long? WaitingSince { get; set; }
 
         public long LongestWait { get; private set; }
@@ -236,7 +231,7 @@ internal sealed class WriteLedger
         }
     }
 
-    /// <summary>One bit a commit, and the few that are there more than once.</summary>
+    /// <summary>One bit for each commit, and the set of commits that occur more than once.</summary>
     private sealed class Verification(IEnumerable<long> sent)
     {
         private readonly ulong[][] _seen = [.. sent.Select(n => new ulong[(n / 64) + 1])];

@@ -10,7 +10,7 @@ internal sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout 
 {
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.DaemonOrder);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static DaemonOrder? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.DaemonOrder);
 }
 
@@ -40,14 +40,14 @@ internal static class DaemonOrderRule
         return (daemon, kind) switch
         {
             ({ State: not DaemonState.Running }, _) =>
-                Refused(Reason.PlanStale, $"{who} is {daemon.State}: only one that is Running is told anything"),
+                Refused(Reason.PlanStale, $"{who} is in state {daemon.State}; a daemon accepts commands only in state Running"),
             ({ CanBeFollowed: false }, DaemonOrderKind.Upgrade or DaemonOrderKind.Rehearse) => Refused(
                 Reason.NotSupportedHere,
-                $"{who} gives its sockets to nobody: set agent.handoff_directory in its configuration and restart it once"),
+                $"{who} cannot be upgraded in place; set agent.handoff_directory in its configuration and restart it once"),
             ({ CanBeFollowed: false }, DaemonOrderKind.Drain) => Refused(
-                Reason.NotSupportedHere, $"{who} has no agent.handoff_directory and hears nothing but signals: stop it without a drain"),
+                Reason.NotSupportedHere, $"{who} cannot drain, because agent.handoff_directory is not set; stop it without draining"),
             ({ Unit: { } unit }, DaemonOrderKind.Stop or DaemonOrderKind.Drain) =>
-                Refused(Reason.NotSupportedHere, $"systemd would start {who} again: systemctl stop {unit} there ends it"),
+                Refused(Reason.NotSupportedHere, $"systemd would restart {who}; run systemctl stop {unit} on that host instead"),
             _ => null,
         };
 

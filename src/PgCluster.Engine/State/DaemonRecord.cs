@@ -7,6 +7,6 @@ internal static class DaemonRecord
 {
     public static string ToJson(ClusterDaemon daemon) => JsonSerializer.Serialize(daemon, EngineJson.Default.ClusterDaemon);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static ClusterDaemon? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.ClusterDaemon);
 }

@@ -8,10 +8,10 @@ namespace PgCluster.Engine.State;
 /// <param name="Votes">One for each node it has looked at.</param>
 internal sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IReadOnlyList<HealthVote> Votes)
 {
-    /// <summary>As JSON, as it stands in the store.</summary>
+    /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.HealthReport);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static HealthReport? FromJson(string json) =>
         EngineJson.Read(json, EngineJson.Default.HealthReport) is { Observer.Length: > 0, Votes: not null } read ? read : null;
 }

@@ -80,7 +80,7 @@ internal static class NodeSuspensions
                 Cluster = config.Name,
                 Node = node,
                 Outcome = OperationOutcome.Succeeded,
-                Why = $"ended what {suspension.Owner} had asked for: {suspension.Why}",
+                Why = $"ended the suspension by {suspension.Owner}: {suspension.Why}",
                 Actor = actor,
                 StartedAt = now,
                 Steps = [],
@@ -99,7 +99,8 @@ internal static class NodeSuspensions
                 Reason.InvalidArgument,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"a drain can wait for 0 s to {LongestDrain.TotalHours} hours, not for {request.DrainTimeout.TotalSeconds:0.###} s"));
+                    $"the drain timeout must be from 0 s to {LongestDrain.TotalHours} hours, not {request.DrainTimeout.TotalSeconds:0.###} "
+                        + $"s"));
         }
 
         if (request.Limit is { } limit && (limit < TimeSpan.FromSeconds(1) || limit > LongestDrain))
@@ -108,7 +109,7 @@ internal static class NodeSuspensions
                 Reason.InvalidArgument,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"a handover can be given 1 s to {LongestDrain.TotalHours} hours, not {limit.TotalSeconds:0.###} s"));
+                    $"the timeout must be from 1 s to {LongestDrain.TotalHours} hours, not {limit.TotalSeconds:0.###} s"));
         }
 
         if (request.Length is { } time && (time < TimeSpan.FromSeconds(1) || time > Suspension.Longest))
@@ -117,8 +118,8 @@ internal static class NodeSuspensions
                 Reason.InvalidArgument,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"a node can be suspended for 1 s to {Suspension.Longest.TotalDays} days, or without an end, "
-                        + $"not for {time.TotalSeconds:0.###} s"));
+                    $"the duration of a node's suspension must be from 1 s to {Suspension.Longest.TotalDays} days, or unlimited, "
+                        + $"not {time.TotalSeconds:0.###} s"));
         }
     }
 

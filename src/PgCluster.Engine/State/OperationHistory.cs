@@ -77,6 +77,6 @@ internal static class OperationHistory
 
     public static string ToJson(OperationReport report) => JsonSerializer.Serialize(report, EngineJson.Default.OperationReport);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static OperationReport? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.OperationReport);
 }

@@ -15,10 +15,10 @@ internal sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, Me
     public bool Says(string primary, IReadOnlyDictionary<string, MemberRole> roles) =>
         Primary == primary && Roles.Count == roles.Count && roles.All(r => Roles.TryGetValue(r.Key, out var own) && own == r.Value);
 
-    /// <summary>As JSON, as it stands in the store.</summary>
+    /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RoleRecord);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static RoleRecord? FromJson(string? json) =>
         EngineJson.Read(json, EngineJson.Default.RoleRecord) is { Roles: not null } read ? read : null;
 }

@@ -28,8 +28,8 @@ internal static class Suspension
         {
             throw new PgClusterException(
                 Reason.LockHeld,
-                $"{standing.Owner} has suspended {standing.Cluster} until {standing.Until.ToUniversalTime():u}: {standing.Why}. "
-                    + $"Ask before you change or end that; -Force, or --force, does it") { Target = standing.Cluster };
+                $"{standing.Owner} has put {standing.Cluster} in maintenance mode until {standing.Until.ToUniversalTime():u} "
+                    + $"({standing.Why}); ask that user first, then override it with -Force or --force") { Target = standing.Cluster };
         }
     }
 
@@ -51,8 +51,7 @@ internal static class Suspension
                 Reason.InvalidArgument,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"a cluster can be suspended for 1 s to {Longest.TotalDays} days, not for {length.TotalSeconds:0.###} s: "
-                        + $"it would be forgotten"));
+                    $"the duration of maintenance mode must be from 1 s to {Longest.TotalDays} days, not {length.TotalSeconds:0.###} s"));
         }
 
         var now = time.GetUtcNow();
@@ -96,7 +95,7 @@ internal static class Suspension
             if (ended.Succeeded)
             {
                 await RecordAsync(
-                    store, config, OperationKinds.Resume, actor, $"ended what {suspension.Owner} had asked for: {suspension.Why}", time);
+                    store, config, OperationKinds.Resume, actor, $"ended the suspension by {suspension.Owner}: {suspension.Why}", time);
                 return suspension;
             }
         }

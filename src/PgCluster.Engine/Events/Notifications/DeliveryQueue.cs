@@ -70,7 +70,7 @@ internal sealed partial class DeliveryQueue(
 
             while (_waiting.Count > MostWaiting)
             {
-                Drop(_waiting[0], "too many events are waiting");
+                Drop(_waiting[0], "the notification queue is full");
             }
 
             Counts.Pending = _waiting.Count(m => !m.IsDone);
@@ -156,7 +156,7 @@ internal sealed partial class DeliveryQueue(
 
         if (failed is not null)
         {
-            _waiting.FindAll(m => AgeOf(m) >= RetryRule.Limit).ForEach(m => Drop(m, "the receiver has failed for an hour"));
+            _waiting.FindAll(m => AgeOf(m) >= RetryRule.Limit).ForEach(m => Drop(m, "delivery has failed for an hour"));
         }
 
         return pause;
@@ -254,17 +254,17 @@ internal sealed partial class DeliveryQueue(
 
     private TimeSpan AgeOf(Message message) => time.GetElapsedTime(message.QueuedAt);
 
-    [LoggerMessage(6001, LogLevel.Information, "{Receiver} was told of {Kind}")]
+    [LoggerMessage(6001, LogLevel.Information, "Sent the {Kind} notification to {Receiver}")]
     private partial void LogDelivered(string receiver, ClusterEventKind kind);
 
-    [LoggerMessage(6002, LogLevel.Warning, "{Receiver} could not be told of {Kind}: {Error}")]
+    [LoggerMessage(6002, LogLevel.Warning, "Could not send the {Kind} notification to {Receiver}: {Error}")]
     private partial void LogFailed(string receiver, ClusterEventKind kind, string error);
 
-    [LoggerMessage(6003, LogLevel.Error, "This agent gives up telling {Receiver} of {Kind} ({Evidence}): {Cause}")]
+    [LoggerMessage(6003, LogLevel.Error, "Dropped the {Kind} notification for {Receiver} ({Evidence}): {Cause}")]
     private partial void LogDropped(string receiver, ClusterEventKind kind, string evidence, string cause);
 
     [LoggerMessage(6005, LogLevel.Warning,
-        "This agent notifies {Receiver} without the lock, so messages may arrive more than once: {Error}")]
+        "Sending to {Receiver} without its lock in etcd, so notifications may arrive more than once: {Error}")]
     private partial void LogUnlocked(string receiver, string error);
 
     private sealed class Message(ClusterEvent happened, NotificationConfig to, long queuedAt)

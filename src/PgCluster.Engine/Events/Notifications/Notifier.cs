@@ -73,6 +73,6 @@ internal sealed partial class Notifier(
         }
     }
 
-    [LoggerMessage(6004, LogLevel.Warning, "Notifications are interrupted: {Error}")]
+    [LoggerMessage(6004, LogLevel.Warning, "Could not process notifications, retrying: {Error}")]
     private partial void LogInterrupted(string error);
 }

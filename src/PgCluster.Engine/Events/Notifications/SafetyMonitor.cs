@@ -122,11 +122,13 @@ internal sealed class SafetyMonitor(
         null => [new(ClusterCondition.EtcdFull, false, ""), new(ClusterCondition.EtcdUnreachable, false, "")],
         { Reason: Reason.StoreFull } =>
         [
-            new(ClusterCondition.EtcdFull, true, "no failover is possible; run etcdctl compact, defrag on each member, and alarm disarm"),
+            new(
+                ClusterCondition.EtcdFull, true,
+                "no failover is possible; run etcdctl compact, then etcdctl defrag on each member, then etcdctl alarm disarm"),
             new(ClusterCondition.EtcdUnreachable, false, ""),
         ],
         _ => [new(ClusterCondition.EtcdUnreachable, true,
-            $"this node cannot lead or be promoted; check etcd and the network: {error.Message}")],
+            $"this node cannot hold the leader lease or be promoted; check etcd and the network: {error.Message}")],
     };
 
     /// <summary>Every planned change needs the lock in etcd, so a change without etcd is unplanned.</summary>

@@ -42,7 +42,7 @@ internal static class SafetyRule
         var states = string.Join("; ", facts.Config.Nodes.Select(node =>
             facts.Reports.FirstOrDefault(r => r.Name == node.Name) is { } report
                 ? $"{node.Name}: {report.Postgres.Role}, {report.Postgres.State}"
-                : $"{node.Name}: its agent does not answer"));
+                : $"{node.Name}: agent does not respond"));
 
         // An external manager also runs a primary whose agent is down or is pgsql-cluster-manager's.
         var hasUnseenPrimary = facts.Reports.Any(r => r.Manager?.Primary is { } name && facts.Reports.All(other => other.Name != name));
@@ -60,7 +60,7 @@ internal static class SafetyRule
         var (required, streaming) = (RequiredStandbys(primary.Postgres), StreamingStandbys(primary.Postgres));
         var waits = string.Create(
             CultureInfo.InvariantCulture,
-            $"commits on {primary.Name} wait for {required} of its standbys, and {streaming} can confirm; {states}");
+            $"commits on {primary.Name} wait for {required} of its standbys; synchronous standbys streaming: {streaming}; {states}");
         yield return new(ClusterCondition.CommitsBlocked, streaming < required, waits);
 
         var isManaged = facts.Config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection;

@@ -16,10 +16,10 @@ internal static class PgcmAccess
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>, <see cref="Reason.LockHeld"/>.</exception>
     public static StoreLockState OwnLock(StoreLockState? held) => held switch
     {
-        null => throw new PgClusterException(Reason.LockLost, "nobody holds the cluster's lock: take it first"),
+        null => throw new PgClusterException(Reason.LockLost, "the cluster lock is not held; acquire it first"),
         { Holder.Purpose: "" } => held,
         _ => throw new PgClusterException(
             Reason.LockHeld,
-            $"the cluster's lock is held for another operation ({held.Holder.Purpose}): wait for its end, and take the lock first"),
+            $"another operation holds the cluster lock ({held.Holder.Purpose}); wait until it finishes, then acquire the lock"),
     };
 }

@@ -47,7 +47,7 @@ internal sealed record ClusterBlueprint(
               mode = "availability"
               """;
         return $"""
-            # The same file serves the hosts, in /etc/pgcluster, and the workstation. Relative paths start at its folder.
+            # Use the same file on the hosts (in /etc/pgcluster) and on the workstation. Relative paths start at its directory.
             [cluster]
             name = {TomlText.Quote(Name)}
 

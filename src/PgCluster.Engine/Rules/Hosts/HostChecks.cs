@@ -40,13 +40,13 @@ internal static class HostChecks
     public static PreflightCheck Access(HostSurvey host) => host switch
     {
         { Unreachable: { } error } =>
-            new("HostReachable", CheckStatus.Failed, $"{host.Target.Destination} cannot be reached by ssh: {error}",
-                $"make 'ssh {host.Target.Destination}' work without a prompt", Reason.HostUnreachable),
-        { Unprivileged: { } error } => new("HostRoot", CheckStatus.Failed, $"the login on {host.Name} cannot become root: {error}",
-            "log in as root, or as a user whose sudo asks for no password (user@host)", Reason.AccessDenied),
+            new("HostReachable", CheckStatus.Failed, $"could not connect to {host.Target.Destination} with ssh: {error}",
+                $"make sure that 'ssh {host.Target.Destination}' works without a prompt", Reason.HostUnreachable),
+        { Unprivileged: { } error } => new("HostRoot", CheckStatus.Failed, $"the ssh user on {host.Name} cannot become root: {error}",
+            "log in as root, or as a user with passwordless sudo (user@host)", Reason.AccessDenied),
         { IsDebian: false } or { HasSystemd: false } => new("HostSystem", CheckStatus.Failed,
             $"{host.Name} runs {host.System}{(host.HasSystemd ? "" : " without systemd")}",
-            "use Debian or Ubuntu with systemd, or set the host up by hand", Reason.NotSupportedHere),
+            "use Debian or Ubuntu with systemd, or set up the host manually", Reason.NotSupportedHere),
         _ => new("HostSystem", CheckStatus.Passed, $"{host.Name} at {host.Address} runs {host.System}"),
     };
 
@@ -54,8 +54,8 @@ internal static class HostChecks
     {
         if (HostPort.IsLoopback(host.Address))
         {
-            yield return new("HostAddress", CheckStatus.Failed, $"ssh arrives at {host.Name} on the loopback address {host.Address}",
-                $"give the address that the other nodes reach: {host.Name}=ADDRESS", Reason.InvalidArgument);
+            yield return new("HostAddress", CheckStatus.Failed, $"ssh connects to {host.Name} at the loopback address {host.Address}",
+                $"specify an address that the other nodes can reach: {host.Name}=ADDRESS", Reason.InvalidArgument);
         }
 
         if (host.ClockOffset?.Duration() is not { } offset || offset > LargestClockOffset)
@@ -64,7 +64,7 @@ internal static class HostChecks
                 string.Create(
                     CultureInfo.InvariantCulture,
                     $"the clock of {host.Name} differs from this machine's by {host.ClockOffset?.TotalSeconds:0} s"),
-                "synchronize both clocks: certificates and suspensions depend on them");
+                "synchronize both clocks; certificate validity and maintenance mode depend on them");
         }
 
         yield return Packages(host, needs);
@@ -75,8 +75,8 @@ internal static class HostChecks
     {
         if (!needs.PackageArchitectures.Contains(host.Architecture))
         {
-            return new("HostPackages", CheckStatus.Failed, $"this machine has no package pgcluster for {host.Name} ({host.Architecture})",
-                $"run ./build.sh pack on {host.Architecture}, and name the .deb file with -Package", Reason.MissingProgram);
+            return new("HostPackages", CheckStatus.Failed, $"this machine has no pgcluster package for {host.Name} ({host.Architecture})",
+                $"run ./build.sh pack on {host.Architecture}, and pass the .deb file with -Package", Reason.MissingProgram);
         }
 
         if (needs.PostgresVersion is not (>= OldestPostgres and var version) || !host.PostgresVersions.Contains(version))
@@ -85,7 +85,7 @@ internal static class HostChecks
             return new("HostPackages", CheckStatus.Failed,
                 $"the repositories of {host.Name} offer "
                     + $"{offered}{(needs.PostgresVersion is { } wanted ? $", and the cluster needs {wanted}" : "")}",
-                $"choose an offered version from {OldestPostgres} on with -PostgresVersion, or add a repository that has yours",
+                $"choose an available version ({OldestPostgres} or later) with -PostgresVersion, or add a package repository",
                 Reason.MissingProgram);
         }
 
@@ -108,14 +108,14 @@ internal static class HostChecks
 
         string[] found =
         [
-            .. host.UsedPaths.Select(path => $"{path} has content"),
+            .. host.UsedPaths.Select(path => $"{path} is not empty"),
             .. host.Instances.Where(i => i.Port == needs.NewServerPort).Select(i => $"the PostgreSQL instance {i.Name} exists"),
             .. host.ListeningPorts.Intersect(needs.Ports).Order().Select(port => $"port {port} is in use"),
         ];
         return found.Length == 0
-            ? new("HostUnused", CheckStatus.Passed, $"{host.Name} has no data and no service in the way")
+            ? new("HostUnused", CheckStatus.Passed, $"{host.Name} has no conflicting data or services")
             : new("HostUnused", CheckStatus.Failed, $"on {host.Name}, {string.Join(", ", found)}",
-                "remove what is not needed, or use another host. To keep running servers use New-PgCluster -Adopt; "
-                + "to continue an earlier run, give its folder as -Path", Reason.ForeignServer);
+                "remove the conflicting files or services, or use another host; to adopt running servers, use New-PgCluster -Adopt; "
+                    + "to continue an earlier run, pass its directory as -Path", Reason.ForeignServer);
     }
 }

@@ -23,7 +23,7 @@ internal sealed record SshTarget(string? Name, string? User, string Host)
             ? new(name, user, host)
             : throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"'{text}' does not name a host; expected host, user@host or name=user@host, for example pg01=admin@10.0.0.11")
+                $"'{text}' is not a valid host; expected host, user@host or name=user@host, for example pg01=admin@10.0.0.11")
             {
                 Target = text,
             };

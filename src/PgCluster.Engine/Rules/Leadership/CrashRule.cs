@@ -3,25 +3,25 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>What becomes of a leader whose PostgreSQL died under a living agent.</summary>
+/// <summary>Decides between a failover and a restart in place when the leader's PostgreSQL crashes while its agent runs.</summary>
 internal static class CrashRule
 {
-    // So often it is started in place within that time; a server that crashes again has not come back.
-    private const int MostRestarts = 3;
+    // A server that crashes again after this many restarts within RestartsWithin is in a crash loop.
+    private const int MaxRestarts = 3;
     private static readonly TimeSpan RestartsWithin = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// True when it hands over at once. By default that is when a standby was synchronous, so that somebody has every acknowledged commit;
-    /// whatever was configured, when it crashes again and again; never when there is nobody to hand over to.
+    /// True when the leader releases its lease at once. By default it does so when a synchronous standby has every acknowledged commit. In
+    /// a crash loop it does so regardless of failover.primary_crash. It never does when no other node can be promoted.
     /// </summary>
-    /// <param name="policy">The synchronous policy on record.</param>
-    /// <param name="last">The server as it was last seen serving; null when this agent has not seen that.</param>
-    /// <param name="restarts">How long ago this agent started it in place after a crash, each time.</param>
+    /// <param name="policy">The synchronous policy recorded in etcd.</param>
+    /// <param name="last">The last probe that found the server running; null when this agent has none.</param>
+    /// <param name="restarts">The age of each restart in place that this agent performed after a crash.</param>
     public static bool ReleasesLeadership(
         ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus? last, IEnumerable<TimeSpan> restarts)
     {
         return AnotherMayTakeOver(config, self)
-            && (restarts.Count(ago => ago < RestartsWithin) >= MostRestarts || config.Failover.PrimaryCrash switch
+            && (restarts.Count(ago => ago < RestartsWithin) >= MaxRestarts || config.Failover.PrimaryCrash switch
             {
                 CrashPolicy.Failover => true,
                 CrashPolicy.Restart => false,
@@ -30,12 +30,12 @@ internal static class CrashRule
     }
 
     /// <summary>
-    /// True when another node could replace this one without a person: only then this one has to stop when it cannot renew its lease.
+    /// True when another node could be promoted automatically. Only then must this node stop when it cannot renew its lease.
     /// </summary>
     public static bool AnotherMayTakeOver(ClusterConfig config, NodeConfig self) =>
         config.Failover.Mode == FailoverMode.Automatic && config.Nodes.Any(n => n.Name != self.Name && !n.NoFailover);
 
-    /// <summary>Whether the standbys that streamed before the crash are a quorum.</summary>
+    /// <summary>True when the standbys that streamed before the crash form a quorum.</summary>
     private static bool StandbysHaveEveryCommit(ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus last)
     {
         (string Name, PostgresStatus? Server)[] nodes = [.. config.Nodes.Select(n => (n.Name, StandbyOf(n.Name)))];
@@ -48,8 +48,6 @@ internal static class CrashRule
                 : null;
     }
 
-    /// <summary>
-    /// How long others may take to be elected before a leader that has handed over comes back in place: two rounds of votes.
-    /// </summary>
+    /// <summary>How long a leader that released its lease waits for an election before it restarts in place: two rounds of votes.</summary>
     public static TimeSpan ChanceForOthers(ClusterConfig config) => config.Failover.HealthCheckTimeout * 2;
 }

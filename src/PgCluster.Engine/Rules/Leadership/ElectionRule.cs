@@ -4,22 +4,21 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// Chooses the next leader among the standbys that have voted. A standby that has voted receives no more WAL from the last leader, so
-/// what <see cref="CommitQuorum"/> proves of it stays true even if that leader still runs. The order is <see cref="NodePreference"/>'s.
+/// Chooses the next leader among the standbys that have voted. A standby that has voted receives no more WAL from the last leader, so the
+/// proof of <see cref="CommitQuorum"/> holds even if that leader still runs. <see cref="NodePreference"/> ranks the candidates.
 /// </summary>
 internal static class ElectionRule
 {
     // Replay continues during the votes, and two agents that count them at different moments must choose the same winner.
     private const long ReplayBacklogUnit = 16 << 20;
 
-    /// <summary>Decides.</summary>
     public static ElectionVerdict Decide(ElectionSituation situation)
     {
         var verdict = Count(situation);
         return verdict.Winner is not null ? verdict : AfterFetchingWal(situation) ?? AfterResumingReplay(situation) ?? verdict;
     }
 
-    /// <summary>The winner if every standby had the WAL of the most advanced one, which may not lead itself.</summary>
+    /// <summary>The winner if every standby first fetched the WAL of the most advanced one, which may itself be ineligible.</summary>
     private static ElectionVerdict? AfterFetchingWal(ElectionSituation situation)
     {
         var standbys = situation.Nodes.Where(n => CommitQuorum.IsStandby(n.Vote) && !IsForeign(n.Vote!, situation));
@@ -31,10 +30,10 @@ internal static class ElectionRule
         var verdict = Count(WithStandbys(situation, vote => vote with { Timeline = most.Timeline, Lsn = most.Lsn }));
         return verdict.Winner is null
             ? null
-            : verdict with { Source = source, Evidence = $"{verdict.Evidence}, once it has fetched the remaining WAL from {source.Name}" };
+            : verdict with { Source = source, Evidence = $"{verdict.Evidence} (after it fetches the remaining WAL from {source.Name})" };
     }
 
-    /// <summary>A promotion ends a pause of replay. That is the last resort, and only for a standby with every commit.</summary>
+    /// <summary>A promotion resumes paused replay. This is the last resort, and only for a standby with every commit.</summary>
     private static ElectionVerdict? AfterResumingReplay(ElectionSituation situation) =>
         Count(WithStandbys(situation, vote => vote with { ReplayPaused = false })) is { Vouched: true } verdict
             ? verdict with { Evidence = $"{verdict.Evidence}; the promotion resumes its paused replay" }
@@ -49,36 +48,37 @@ internal static class ElectionRule
         {
             RecordsAreOutdated = situation.RecordsAreOutdated,
         };
-        var judged = situation.Nodes.Select(n => (Node: n, Against: Against(n, situation, quorum).ToArray())).ToArray();
-        var ranked = judged.Where(j => j.Against.Length == 0).Select(j => j.Node)
+        var judged = situation.Nodes.Select(n => (Node: n, Objections: Objections(n, situation, quorum).ToArray())).ToArray();
+        var ranked = judged.Where(j => j.Objections.Length == 0).Select(j => j.Node)
             .OrderBy(
-                Merits, NodePreference.InPlaceOf(situation.Nodes.FirstOrDefault(n => n.Name == situation.LastLeader?.Node)?.FailureDomain))
+                RankingKeyOf,
+                NodePreference.InPlaceOf(situation.Nodes.FirstOrDefault(n => n.Name == situation.LastLeader?.Node)?.FailureDomain))
             .ToArray();
         CandidateVerdict[] candidates =
         [
             .. ranked.Select((n, i) => new CandidateVerdict(n.Name, true, i + 1, [Describe(n)])),
-            .. judged.Where(j => j.Against.Length > 0).OrderBy(j => j.Node.Name, StringComparer.Ordinal)
-                .Select(j => new CandidateVerdict(j.Node.Name, false, 0, j.Against)),
+            .. judged.Where(j => j.Objections.Length > 0).OrderBy(j => j.Node.Name, StringComparer.Ordinal)
+                .Select(j => new CandidateVerdict(j.Node.Name, false, 0, j.Objections)),
         ];
         if (situation.LastLeader is not { } last)
         {
-            return new(null, candidates, false, "nobody has led this cluster yet: its first leader is the node that runs as a primary");
+            return new(null, candidates, false, "the cluster has never had a leader; the first leader is the node that runs as a primary");
         }
 
         if (ranked.FirstOrDefault(n => last.MayBeReplacedBy(n.Name)) is not { } winner)
         {
             return new(null, candidates, false, last.MayStillRun
-                ? $"{last.Node} led without a guard, because nobody was to take over: it may still run. Bring its agent back, "
-                    + $"or ask for a forced failover"
-                : "no node may take over");
+                ? $"{last.Node} may still be running as the primary, because its software watchdog was not armed; "
+                    + "start its agent, or run Invoke-PgFailover -Force"
+                : "no node is eligible for promotion");
         }
 
         return quorum.Judge(winner.Name).Risk is { } risk
-            ? new(winner.Name, candidates, false, $"{winner.Name} has received the most WAL; {risk}, so the latest commits may be lost")
+            ? new(winner.Name, candidates, false, $"{winner.Name} has received the most WAL, but the latest commits may be lost: {risk}")
             : new(winner.Name, candidates, true, $"{winner.Name} has every commit that {last.Node} acknowledged");
     }
 
-    private static IEnumerable<string> Against(ElectionNode node, ElectionSituation situation, CommitQuorum quorum)
+    private static IEnumerable<string> Objections(ElectionNode node, ElectionSituation situation, CommitQuorum quorum)
     {
         if (node.Barred is { } barred)
         {
@@ -87,35 +87,37 @@ internal static class ElectionRule
 
         if (node.Vote is not { } vote || !CommitQuorum.IsStandby(vote))
         {
-            yield return node.Vote is { } server ? $"is {server.Role} and {server.State}: {server.Evidence}" : node.Silence;
+            yield return node.Vote is { } server
+                ? $"is not a running standby ({server.Role}, {server.State}): {server.Evidence}"
+                : node.Silence;
             yield break;
         }
 
         if (node.Healthy == false)
         {
-            yield return "the observers agree that it is not healthy";
+            yield return "is unhealthy according to the health observers";
         }
 
         if (vote.ReplayPaused)
         {
-            yield return "its replay is paused";
+            yield return "has WAL replay paused";
         }
 
         if (vote.ApplyDelayMs > 0)
         {
-            yield return string.Create(CultureInfo.InvariantCulture, $"recovery_min_apply_delay is {vote.ApplyDelayMs} ms");
+            yield return string.Create(CultureInfo.InvariantCulture, $"has recovery_min_apply_delay set to {vote.ApplyDelayMs} ms");
         }
 
         if (IsForeign(vote, situation))
         {
-            yield return $"its data directory belongs to another cluster: system identifier {vote.SystemIdentifier}, "
-                + $"the others have {SystemOfMost(situation)}";
+            yield return $"belongs to another cluster: its system identifier is {vote.SystemIdentifier}, "
+                + $"but the other nodes have {MajoritySystemIdentifier(situation)}";
         }
 
         var newest = situation.Nodes.Select(n => n.Vote).Where(CommitQuorum.IsStandby).Max(v => v!.Timeline);
         if (vote.Timeline < newest)
         {
-            yield return string.Create(CultureInfo.InvariantCulture, $"is on timeline {vote.Timeline}, another standby on {newest}");
+            yield return string.Create(CultureInfo.InvariantCulture, $"is on timeline {vote.Timeline}, but another standby is on {newest}");
         }
 
         if (situation.LastLeader is not null
@@ -125,46 +127,46 @@ internal static class ElectionRule
         }
     }
 
-    /// <summary>Where commits wait for named standbys, an operator does not expect another one to be promoted.</summary>
+    /// <summary>When synchronous_standby_names lists standbys, an operator does not expect another one to be promoted.</summary>
     private static string? NotSynchronous(ElectionNode node, ElectionSituation situation)
     {
         string[] names = [.. situation.Nodes.Select(n => n.Name)];
         var policies = situation.Synchronous?.InForce.Where(p => p.Count > 0).ToArray() ?? [];
         return policies.Length == 0 || policies.Any(p => p.Primary == node.Name || p.Members(names).Contains(node.Name))
             ? null
-            : $"is not one of the synchronous standbys of {policies[0].Primary}: {string.Join(", ", policies[0].Members(names))}";
+            : $"is not one of the synchronous standbys of {policies[0].Primary} ({string.Join(", ", policies[0].Members(names))})";
     }
 
-    /// <summary>Why the promotion of a node could lose more than the configuration allows; null when it could not.</summary>
+    /// <summary>The reason why promoting the node could lose more than the configuration allows; null when it could not.</summary>
     private static string? Loss(ElectionNode node, ElectionSituation situation, QuorumProof proof)
     {
         if (proof.Doubts.Count > 0)
         {
-            return $"cannot be known to have every acknowledged commit: {proof.Risk}";
+            return $"may lack acknowledged commits: {proof.Risk}";
         }
 
         if (proof.AcknowledgedAlone is { } primary && situation.Mode is SynchronousMode.Availability or SynchronousMode.Protection)
         {
-            return $"cannot be known to have every acknowledged commit: {proof.Risk}, "
-                + $"so only {primary} may lead unless a failover is forced with -AllowDataLoss";
+            return $"may lack acknowledged commits: {proof.Risk}; "
+                + $"start {primary} again, or run Invoke-PgFailover -Force -AllowDataLoss";
         }
 
         return !proof.IsComplete && situation.LastLeader is { Lsn: { } written } last && node.Vote!.Timeline <= last.Timeline
             && node.Vote.Lsn?.BytesBehind(written) is { } missing && missing > situation.MaxDataLoss
             ? string.Create(
                 CultureInfo.InvariantCulture,
-                $"lacks {missing} bytes of what {last.Node} had written, the limit is {situation.MaxDataLoss} (failover.max_data_loss)")
+                $"is {missing} bytes of WAL behind {last.Node}, more than failover.max_data_loss ({situation.MaxDataLoss})")
             : null;
     }
 
     private static bool IsForeign(PostgresStatus vote, ElectionSituation situation) =>
-        vote.SystemIdentifier is { } own && own != SystemOfMost(situation);
+        vote.SystemIdentifier is { } own && own != MajoritySystemIdentifier(situation);
 
-    private static string? SystemOfMost(ElectionSituation situation) =>
+    private static string? MajoritySystemIdentifier(ElectionSituation situation) =>
         situation.Nodes.Select(n => n.Vote?.SystemIdentifier).OfType<string>().CountBy(s => s, StringComparer.Ordinal)
             .MaxBy(g => g.Value).Key;
 
-    private static RankingKey Merits(ElectionNode node) => new(node.Name, node.FailureDomain, node.Weight)
+    private static RankingKey RankingKeyOf(ElectionNode node) => new(node.Name, node.FailureDomain, node.Weight)
     {
         Timeline = node.Vote!.Timeline,
         Received = node.Vote.Lsn ?? Lsn.Zero,

@@ -3,32 +3,32 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>When a leader whose agent runs is unfit to lead. It steps aside only if a standby can be elected in its place.</summary>
+/// <summary>Decides when a leader whose agent runs is unhealthy. It steps down only if a standby can be elected in its place.</summary>
 internal static class StepAsideRule
 {
     /// <summary>
-    /// True when the observers agree that a running primary is unhealthy. Their verdict covers health.failover_timeout, so it says
-    /// nothing of a server that has served for less than that.
+    /// True when the health observers agree that a running primary is unhealthy. Their verdict covers health.failover_timeout, so it does
+    /// not apply to a server that has run for less than that.
     /// </summary>
     /// <param name="healthy">The observers' verdict on the leader; null when there is none.</param>
-    /// <param name="servingFor">How long the server has run as the leader without a break.</param>
+    /// <param name="servingFor">How long the server has run as the leader without interruption.</param>
     public static bool IsUnreachable(bool? healthy, TimeSpan servingFor, HealthConfig config) =>
         healthy == false && servingFor > config.FailoverTimeout;
 
-    /// <summary>How long a leader's server may stay in this state; null where the state has no deadline, for the reason given.</summary>
+    /// <summary>How long a leader's server may stay in this state; null for a state without a deadline.</summary>
     public static TimeSpan? Deadline(PostgresStatus server, ClusterConfig config) => server switch
     {
-        // An operator is at work.
+        // An operator is restoring a backup.
         { Restoring: true } => null,
 
-        // It answers, and may be serving every client but the agent.
+        // The server responds, and may be serving every client except the agent.
         { RefusesAgent: true } => null,
 
         // An elected standby that is not promoted counts as starting.
         { State: NodeState.Starting } or { Role: NodeRole.Standby } => config.Failover.RestartTimeout,
         { State: NodeState.Unknown } => config.Health.FailoverTimeout,
 
-        // It serves, or NodeRule acts at once.
+        // The server is running, or NodeRule acts at once.
         _ => null,
     };
 }

@@ -30,7 +30,7 @@ internal static class ClientConnectionString
         if (config.Poolers.Count == 0)
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, $"cluster {config.Name} has no pooler for applications; add [[poolers]] to its configuration");
+                Reason.InvalidConfiguration, $"cluster {config.Name} has no pooler; add [[poolers]] to its configuration");
         }
 
         // Several PgBouncer processes may share an address (so_reuseport).

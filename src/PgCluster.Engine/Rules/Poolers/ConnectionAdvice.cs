@@ -2,14 +2,14 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>A connection string that suits the running poolers, and what the string itself cannot express.</summary>
+/// <summary>A connection string that suits the running poolers, with warnings for what the string cannot express.</summary>
 internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<string> Warnings)
 {
     /// <summary>
     /// A pooler whose settings are unknown is assumed to require TLS, if the cluster uses it, and to lose prepared statements.
     /// </summary>
-    /// <param name="observed">The poolers as their keepers report them.</param>
-    /// <param name="login">What the caller asked for. Without a CA file, tls.ca_file is used where the poolers offer TLS.</param>
+    /// <param name="observed">The poolers as their controllers report them.</param>
+    /// <param name="login">The caller's choices. Without a CA file, tls.ca_file is used if the poolers offer TLS.</param>
     public static ConnectionAdvice For(ClientDriver driver, ClusterConfig config, IReadOnlyList<PoolerInfo> observed, ClientLogin login)
     {
         PoolerInfo[] known = [.. observed.Where(p => p.Settings is not null && config.Poolers.Any(listed => listed.Name == p.Name))];
@@ -26,23 +26,25 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
         List<string> warnings = [];
         if (unknown.Length > 0)
         {
-            warnings.Add($"The settings of pooler {string.Join(", ", unknown)} are unknown; the string assumes no prepared statements.");
+            warnings.Add(
+                $"The settings of pooler {string.Join(", ", unknown)} are unknown. "
+                + "The connection string assumes that it does not support prepared statements.");
         }
 
         if (without.Length > 0)
         {
-            warnings.Add($"Pooler {without} does not list database {login.Database}; add it to the template, or name another database.");
+            warnings.Add($"Pooler {without} does not list database {login.Database}. Add it to the template, or use another database.");
         }
 
         if (plain.Length > 0 && (config.Tls.Enabled || login.CaFile is not null))
         {
-            warnings.Add($"Pooler {plain} does not offer TLS; set client_tls_sslmode = require in the template.");
+            warnings.Add($"Pooler {plain} does not offer TLS. Set client_tls_sslmode = require in its template.");
         }
 
         if (unprepared.Length > 0 && driver == ClientDriver.Libpq)
         {
             warnings.Add(
-                $"Pooler {unprepared} does not keep prepared statements, and a URI cannot turn them off. "
+                $"Pooler {unprepared} does not support prepared statements, and a libpq URI cannot turn them off. "
                 + "Use prepare_threshold=None with psycopg, or your driver's equivalent.");
         }
 
@@ -51,7 +53,7 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
         string Names(Func<PoolerInfo, bool> which) => string.Join(", ", known.Where(which).Select(p => p.Name));
     }
 
-    /// <summary>True when a statement that a client has prepared is still there in its next transaction.</summary>
+    /// <summary>True when a statement that a client has prepared still exists in its next transaction.</summary>
     public static bool KeepsPreparedStatements(PoolerInfo pooler) =>
         pooler.PoolMode == "session" || pooler.Settings?.MaxPreparedStatements > 0;
 }

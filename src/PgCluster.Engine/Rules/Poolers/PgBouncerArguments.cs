@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The arguments of a PgBouncer, by the rules of getopt_long: short options in one word, long ones shortened, the value of -u.
+/// Parses PgBouncer's arguments as getopt_long does: combined short options, abbreviated long options, and -u with a value.
 /// </summary>
 internal static class PgBouncerArguments
 {
@@ -9,17 +9,17 @@ internal static class PgBouncerArguments
     private const string User = "user";
     private const string Daemon = "daemon";
 
-    /// <summary>Whether they send it to the background.</summary>
-    /// <param name="arguments">Without the program.</param>
+    /// <summary>True when the arguments run PgBouncer in the background (-d).</summary>
+    /// <param name="arguments">The arguments, without the program name.</param>
     public static bool AreOfDaemon(IReadOnlyList<string> arguments) =>
         Read(arguments).Any(o => o.Flags.Contains('d', StringComparison.Ordinal));
 
-    /// <summary>The same arguments for the process that takes over: whatever asks for a takeover is left out, -R comes first.</summary>
-    /// <param name="arguments">Of the running process, without the program.</param>
+    /// <summary>The same arguments for an online restart, with exactly one -R, placed first.</summary>
+    /// <param name="arguments">The running process's arguments, without the program name.</param>
     public static IReadOnlyList<string> ForSuccessor(IReadOnlyList<string> arguments) => ["-R", .. WithoutTakeover(arguments)];
 
-    /// <summary>The same arguments for a process that starts by itself.</summary>
-    /// <param name="arguments">Of the running process, without the program.</param>
+    /// <summary>The same arguments for an ordinary start, without -R or --reboot.</summary>
+    /// <param name="arguments">The running process's arguments, without the program name.</param>
     public static IReadOnlyList<string> WithoutTakeover(IReadOnlyList<string> arguments) =>
         [.. Read(arguments).SelectMany(o => o.WithoutReboot())];
 
@@ -40,8 +40,7 @@ internal static class PgBouncerArguments
 
             if (word.StartsWith("--", StringComparison.Ordinal))
             {
-                // A shortened name will do where it is the only one: of this program's options one begins with r, one with u and one with
-                // d.
+                // Any unique prefix is accepted. PgBouncer has only one long option that begins with each of r, u and d.
                 var name = word[2..];
                 yield return Reboot.StartsWith(name, StringComparison.Ordinal) ? new Option("R", [])
                     : Daemon.StartsWith(name, StringComparison.Ordinal) ? new Option("d", [])
@@ -50,7 +49,7 @@ internal static class PgBouncerArguments
             }
             else if (word is ['-', _, ..])
             {
-                // What follows -u in the same word is its value, and may have an R in it.
+                // The rest of the word after -u is its value, and may contain an R.
                 var user = word.IndexOf('u', StringComparison.Ordinal);
                 if (user < 0)
                 {
@@ -68,7 +67,7 @@ internal static class PgBouncerArguments
         }
     }
 
-    /// <summary>Options without a value, by their letters, and words that stay as they are.</summary>
+    /// <summary>The letters of options without a value, and the words that are passed on unchanged.</summary>
     private sealed record Option(string Flags, IReadOnlyList<string> Words)
     {
         public IEnumerable<string> WithoutReboot()

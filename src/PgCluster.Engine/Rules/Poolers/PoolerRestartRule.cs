@@ -4,79 +4,72 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>
-/// Whether a PgBouncer may be replaced by a new process without its clients noticing, and what the new one has otherwise.
-/// </summary>
+/// <summary>Decides whether a PgBouncer can be restarted without client errors, and lists the settings that the restart changes.</summary>
 internal static class PoolerRestartRule
 {
-    // The last one with -R, SUSPEND and SHOW FDS is 1.25.
-    private const int Without = 26;
+    // PgBouncer 1.25 is the last version with -R, SUSPEND and SHOW FDS.
+    private const int FirstMinorWithoutOnlineRestart = 26;
 
-    // What a new process gets of each client, and what PgBouncer tracks besides without being asked to.
-    private static readonly string[] HandedOver =
+    // The client parameters that the new process receives, and those that PgBouncer tracks by default.
+    private static readonly string[] TransferredParameters =
         ["IntervalStyle", "client_encoding", "DateStyle", "TimeZone", "standard_conforming_strings", "application_name"];
 
-    /// <summary>
-    /// Whether connections can be handed over, by the versions of what runs and of what would be started; one that is not known counts as
-    /// able.
-    /// </summary>
+    /// <summary>True when the running and the installed version both support online restart. An unknown version is assumed to.</summary>
     public static bool HasTakeover(params IEnumerable<string> versions) =>
-        !versions.Any(version => PoolerSetup.IsAtLeast(version, 1, Without));
+        !versions.Any(version => PoolerSetup.IsAtLeast(version, 1, FirstMinorWithoutOnlineRestart));
 
-    /// <summary>Why a process cannot let its clients leave and be started again; null when nothing is in the way.</summary>
-    /// <param name="version">The version that runs.</param>
-    /// <param name="sharesPort">
-    /// Whether another process takes new clients meanwhile, and the console that is spoken to is this one's own.
-    /// </param>
+    /// <summary>The reason why a rolling restart is impossible; null when it is possible.</summary>
+    /// <param name="version">The running version.</param>
+    /// <param name="sharesPort">True when another process accepts new clients meanwhile, and this one has its own admin console.</param>
     public static PgClusterException? ObjectionToRolling(string pooler, string version, bool sharesPort) =>
         !PoolerSetup.IsAtLeast(version, 1, 23)
             ? Refusal(
                 pooler,
-                $"the installed version takes no connections over, and {version} cannot wait for its clients to leave: "
-                    + $"restart it once by its service")
+                $"the installed version has no online restart, and the running version {version} has no rolling restart; "
+                    + "restart its service once")
         : sharesPort ? null
         : Refusal(
             pooler,
-            "from 1.26 on PgBouncer hands no connections over, so another process has to take new clients meanwhile: "
-                + "run several on one port (so_reuseport), "
-                + "each with an entry in [[poolers]] whose socket_directory is its own unix_socket_dir");
+            "PgBouncer 1.26 and later have no online restart, so another process must accept new clients during the restart; "
+                + "run several processes on one port (so_reuseport), "
+                + "each with its own [[poolers]] entry whose socket_directory is its unix_socket_dir");
 
-    /// <summary>Why not, as far as the console knows it; null when nothing is in the way.</summary>
-    /// <param name="look">What its console says.</param>
-    /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
-    public static PgClusterException? ObjectionOf(string pooler, PoolerSnapshot look, bool mayDrop)
+    /// <summary>The obstacle to an online restart that the admin console shows; null when there is none.</summary>
+    /// <param name="snapshot">The state read from the admin console.</param>
+    /// <param name="mayDrop">True when clients that cannot be transferred may be disconnected.</param>
+    public static PgClusterException? ObjectionOf(string pooler, PoolerSnapshot snapshot, bool mayDrop)
     {
-        var paused = look.Databases.Where(d => d.Paused).Select(d => d.Name).ToArray();
-        var lost = look.Setting("track_extra_parameters").Split([',', ' '], StringSplitOptions.RemoveEmptyEntries)
-            .Except(HandedOver, StringComparer.OrdinalIgnoreCase).ToArray();
-        var disabled = look.Databases.Where(d => d is { Disabled: true, IsConsole: false }).Select(d => d.Name).ToArray();
-        return look switch
+        var paused = snapshot.Databases.Where(d => d.Paused).Select(d => d.Name).ToArray();
+        var lost = snapshot.Setting("track_extra_parameters").Split([',', ' '], StringSplitOptions.RemoveEmptyEntries)
+            .Except(TransferredParameters, StringComparer.OrdinalIgnoreCase).ToArray();
+        var disabled = snapshot.Databases.Where(d => d is { Disabled: true, IsConsole: false }).Select(d => d.Name).ToArray();
+        return snapshot switch
         {
             { SocketDirectory: "" } => Refuse(
-                "it has no Unix socket, over which the new process asks for the connections of the old one: "
-                    + "set unix_socket_dir in its configuration and restart it once by its service"),
+                "it has no Unix socket, which an online restart needs; set unix_socket_dir and restart its service once"),
             { SocketDirectory: ['@', ..] } => Refuse(
-                $"its Unix socket {look.SocketDirectory} is an abstract one, which a new process cannot take over: "
-                    + $"set unix_socket_dir to a directory and restart it once by its service"),
+                $"its Unix socket {snapshot.SocketDirectory} is abstract, which an online restart does not support; "
+                    + "set unix_socket_dir to a directory and restart its service once"),
             _ when paused.Length > 0 =>
-                Refuse($"{Join(paused)} is paused, and PgBouncer hands nothing over then: Resume-PgPooler {pooler} first"),
+                Refuse($"{Join(paused)} {(paused.Length == 1 ? "is" : "are")} paused; run Resume-PgPooler {pooler} first"),
             { IsPaused: true } => Refuse(
-                $"everything is paused by a PAUSE that somebody gave at its console, and PgBouncer hands nothing over then: "
-                    + $"Resume-PgPooler {pooler} first"),
+                $"all databases were paused with PAUSE on its admin console; run Resume-PgPooler {pooler} first"),
             _ when disabled.Length > 0 => Refuse(
-                $"{Join(disabled)} was disabled at its console, of which the new process would not know: "
-                    + $"enable it, or restart it by its service"),
+                $"DISABLE is in effect for {Join(disabled)}, and the new process would not inherit that; "
+                    + "run ENABLE on its admin console, or restart its service"),
             { Dropped: > 0 } when !mayDrop => Refuse(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{look.Dropped} of its {look.Clients.Count} clients would be dropped, because PgBouncer does not hand connections under "
-                    + $"TLS over: -Force does it all the same")),
+                $"{snapshot.Dropped} of its {snapshot.Clients.Count} clients would be disconnected, because an online restart "
+                    + $"cannot transfer "
+                    + $"TLS connections; use -Force to restart anyway")),
             { Clients.Count: > 0 } when lost.Length > 0 && !mayDrop => Refuse(
-                $"PgBouncer does not hand over what its clients have set of {string.Join(", ", lost)} (track_extra_parameters), "
-                    + $"and they would go on with what another client has set: -Force does it all the same"),
+                $"an online restart does not transfer the clients' values of {string.Join(", ", lost)} (track_extra_parameters), "
+                    + "so a client could get another client's value; use -Force to restart anyway"),
             { WithPrepared: > 0 } when !mayDrop => Refuse(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{look.WithPrepared} of its {look.Clients.Count} clients have prepared statements, which PgBouncer does not hand over, "
-                    + $"and would see an error: -Force does it all the same")),
+                $"{snapshot.WithPrepared} of its {snapshot.Clients.Count} clients would get errors, because an online restart does "
+                    + $"not transfer "
+                    + $"prepared statements; use -Force to restart anyway")),
             _ => null,
         };
 
@@ -84,76 +77,79 @@ internal static class PoolerRestartRule
     }
 
     /// <summary>
-    /// Why not while clients wait: PgBouncer hands over who has a connection to a server or wants none, and drops the others after a while.
+    /// The refusal while clients wait for a server. PgBouncer transfers only clients that have a server connection or are idle, and
+    /// disconnects the others after a while.
     /// </summary>
-    public static PgClusterException Busy(string pooler, PoolerSnapshot look) => Refusal(pooler, string.Create(
+    public static PgClusterException Busy(string pooler, PoolerSnapshot snapshot) => Refusal(pooler, string.Create(
         CultureInfo.InvariantCulture,
-        $"{look.Waiting} of its clients wait for a connection to a server all the time, and PgBouncer does not hand those over: "
-            + $"try it again when it is less busy, or raise default_pool_size"));
+        $"{snapshot.Waiting} of its clients keep waiting for a server connection, and an online restart cannot transfer waiting clients; "
+            + $"try again under less load, or raise default_pool_size"));
 
-    /// <summary>Why not, as far as the host knows it; null when nothing is in the way.</summary>
-    /// <param name="look">What its console says.</param>
-    /// <param name="process">Its process.</param>
-    /// <param name="keeper">The process that would start the new one.</param>
-    public static PgClusterException? ObjectionOf(string pooler, PoolerSnapshot look, PoolerProcess process, PoolerProcess keeper)
+    /// <summary>The obstacle to a restart that the host's process table shows; null when there is none.</summary>
+    /// <param name="snapshot">The state read from the admin console.</param>
+    /// <param name="process">The PgBouncer process.</param>
+    /// <param name="controller">The pooler's controller, which would start the new process.</param>
+    public static PgClusterException? ObjectionOf(string pooler, PoolerSnapshot snapshot, PoolerProcess process, PoolerProcess controller)
     {
-        if (process.Unit.Length > 0 && process.Unit != keeper.Unit)
+        if (process.Unit.Length > 0 && process.Unit != controller.Unit)
         {
             return Refuse(
                 Reason.PreflightFailed,
-                $"systemd runs it as {process.Unit}, and would take its end for a failure of the service: use systemctl reload "
-                    + $"{process.Unit} for a change of its configuration, systemctl restart {process.Unit} for a new version");
+                $"systemd manages it as {process.Unit} and would treat its exit as a failure; run systemctl reload {process.Unit} "
+                    + $"to apply a configuration change, or systemctl restart {process.Unit} to start a new version");
         }
 
         if (process.Pid == 1)
         {
-            return Refuse(Reason.PreflightFailed, "it is the first process of its container, which ends with it: replace the container");
+            return Refuse(Reason.PreflightFailed, "it is process 1 of its container, which would stop with it; replace the container");
         }
 
-        if (process.UserId != keeper.UserId && keeper.UserId != 0)
+        if (process.UserId != controller.UserId && controller.UserId != 0)
         {
             return Refuse(Reason.AccessDenied, string.Create(
                 CultureInfo.InvariantCulture,
-                $"it runs under user id {process.UserId} and its keeper under {keeper.UserId}, who cannot start another in its place: "
-                    + $"run both under one user, or restart it by its service"));
+                $"it runs as user id {process.UserId}, but its controller runs as {controller.UserId} and cannot start a replacement; "
+                    + $"run both as the same user, or restart its service"));
         }
 
-        if (process.ErrorFile.Length == 0 && !look.HasLog)
+        if (process.ErrorFile.Length == 0 && !snapshot.HasLog)
         {
             return Refuse(
                 Reason.PreflightFailed,
-                "its log goes to the terminal or the pipe of whoever started it, which a new process does not get: "
-                    + "set logfile in its configuration");
+                "it logs to a terminal or pipe, which the new process would not inherit; set logfile in its configuration");
         }
 
-        return process.OpenFiles > keeper.OpenFiles
+        return process.OpenFiles > controller.OpenFiles
             ? Refuse(Reason.PreflightFailed, string.Create(
                 CultureInfo.InvariantCulture,
-                $"it may have {process.OpenFiles} files open, and what its keeper starts no more than {keeper.OpenFiles}: "
-                    + $"raise the keeper's limit (LimitNOFILE)"))
+                $"its limit of open files is {process.OpenFiles}, but a process started by its controller gets only "
+                    + $"{controller.OpenFiles}; "
+                    + $"raise LimitNOFILE in the controller's systemd unit"))
             : null;
 
         PgClusterException Refuse(Reason reason, string why) => new(reason, string.Create(
-            CultureInfo.InvariantCulture, $"PgBouncer of {pooler} (process {process.Pid}) cannot be restarted under its clients: {why}."))
+            CultureInfo.InvariantCulture, $"cannot restart PgBouncer {pooler} (pid {process.Pid}) online: {why}"))
         {
             Target = pooler,
         };
     }
 
-    /// <summary>What the new process has otherwise: "name: before -> now".</summary>
+    /// <summary>The settings and databases that differ in the new process, as "name: before -> now".</summary>
     public static IReadOnlyList<string> Changes(PoolerSnapshot before, PoolerSnapshot after) =>
     [
         .. Differences(Databases(before), Databases(after)).Select(d => "database " + d),
         .. Differences(before.Settings, after.Settings),
     ];
 
-    /// <summary>The error of a restart that has changed nothing.</summary>
+    /// <summary>The error for a restart that was refused before it changed anything.</summary>
     public static PgClusterException Refusal(string pooler, string why) =>
-        new(Reason.PreflightFailed, $"PgBouncer of {pooler} cannot be restarted under its clients: {why}.") { Target = pooler };
+        new(Reason.PreflightFailed, $"cannot restart PgBouncer {pooler} online: {why}") { Target = pooler };
 
-    private static IEnumerable<KeyValuePair<string, string>> Databases(PoolerSnapshot look) => look.Databases.Where(d => !d.IsConsole)
-        .Select(
-            d => KeyValuePair.Create(d.Name, string.Create(CultureInfo.InvariantCulture, $"{d.Host ?? "socket"}:{d.Port}/{d.Database}")));
+    private static IEnumerable<KeyValuePair<string, string>> Databases(PoolerSnapshot snapshot) =>
+        snapshot.Databases.Where(d => !d.IsConsole)
+            .Select(
+                d => KeyValuePair.Create(
+                    d.Name, string.Create(CultureInfo.InvariantCulture, $"{d.Host ?? "socket"}:{d.Port}/{d.Database}")));
 
     private static IEnumerable<string> Differences(
         IEnumerable<KeyValuePair<string, string>> before, IEnumerable<KeyValuePair<string, string>> after)
@@ -168,7 +164,7 @@ internal static class PoolerRestartRule
     private static string Join(string[] databases) => (databases.Length == 1 ? "database " : "databases ") + string.Join(", ", databases);
 }
 
-/// <summary>What a PgBouncer's console says of everything that a new process has to take over.</summary>
+/// <summary>The state that a new PgBouncer process must inherit, as read from the admin console.</summary>
 internal sealed record PoolerSnapshot
 {
     /// <summary>PgBouncer's version.</summary>
@@ -180,19 +176,19 @@ internal sealed record PoolerSnapshot
     /// <summary>SHOW DATABASES.</summary>
     public required IReadOnlyList<PoolerDatabase> Databases { get; init; }
 
-    /// <summary>True when everything is paused, which no database shows.</summary>
+    /// <summary>True after a PAUSE of all databases, which SHOW DATABASES does not show.</summary>
     public bool IsPaused { get; init; }
 
-    /// <summary>Clients, each by its end of the connection. The console's own are not among them.</summary>
+    /// <summary>The remote address of each client connection. Admin console connections are excluded.</summary>
     public required IReadOnlyList<string> Clients { get; init; }
 
-    /// <summary>Connections to servers, each by the pooler's end.</summary>
+    /// <summary>The local address of each server connection.</summary>
     public required IReadOnlyList<string> Servers { get; init; }
 
-    /// <summary>Clients that wait for a connection to a server.</summary>
+    /// <summary>The number of clients that wait for a server connection.</summary>
     public int Waiting { get; init; }
 
-    /// <summary>Clients that PgBouncer would not hand over: see <see cref="PoolerRestart.Dropped"/>.</summary>
+    /// <summary>The number of clients that PgBouncer would not transfer; see <see cref="PoolerRestart.Dropped"/>.</summary>
     public int Dropped { get; init; }
 
     /// <summary>Clients with named prepared statements.</summary>
@@ -201,36 +197,36 @@ internal sealed record PoolerSnapshot
     /// <summary>unix_socket_dir.</summary>
     public string SocketDirectory => Setting("unix_socket_dir");
 
-    /// <summary>Where it listens for the process that takes over from it.</summary>
+    /// <summary>The Unix socket to which the new process connects for an online restart.</summary>
     public string SocketPath => $"{SocketDirectory}/.s.PGSQL.{Setting("listen_port")}";
 
-    /// <summary>True when it has a log of its own, wherever its standard error goes.</summary>
+    /// <summary>True when PgBouncer logs to a file or to syslog, independently of its standard error.</summary>
     public bool HasLog => Setting("logfile").Length > 0 || Setting("syslog") == "1";
 
-    /// <summary>A setting; empty when it has none of that name.</summary>
+    /// <summary>The value of a setting; empty when this version has no such setting.</summary>
     public string Setting(string name) => Settings.GetValueOrDefault(name, "");
 }
 
-/// <summary>The process of a PgBouncer, as the host it runs on shows it.</summary>
-/// <param name="Pid">Its id.</param>
-/// <param name="Program">The file it was started from; empty when that is not known.</param>
-/// <param name="Arguments">What it was started with, without the program.</param>
-/// <param name="UserId">The user it runs under.</param>
-/// <param name="Unit">The systemd service it runs in; empty for none.</param>
-/// <param name="OpenFiles">How many files it may have open; of the keeper, what it starts.</param>
-/// <param name="ErrorFile">The file its standard error goes to, /dev/null included; empty when that is a terminal or a pipe.</param>
+/// <summary>A PgBouncer process as the operating system shows it.</summary>
+/// <param name="Pid">The process id.</param>
+/// <param name="Program">The path of the executable; empty when unknown.</param>
+/// <param name="Arguments">The arguments, without the program name.</param>
+/// <param name="UserId">The user that the process runs as.</param>
+/// <param name="Unit">The systemd service that contains the process; empty for none.</param>
+/// <param name="OpenFiles">The limit of open files. For a controller, the limit that its child processes get.</param>
+/// <param name="ErrorFile">The file that receives standard error, including /dev/null; empty for a terminal or a pipe.</param>
 internal sealed record PoolerProcess(
     int Pid, string Program, IReadOnlyList<string> Arguments, uint UserId, string Unit, long OpenFiles, string ErrorFile);
 
-/// <summary>A PgBouncer as it says it is set up.</summary>
-/// <param name="Version">Its version, for example 1.18.0.</param>
-/// <param name="Settings">SHOW CONFIG: all settings that it knows.</param>
+/// <summary>The version and configuration of a running PgBouncer.</summary>
+/// <param name="Version">The version, for example 1.18.0.</param>
+/// <param name="Settings">All settings of SHOW CONFIG.</param>
 internal sealed record PoolerSetup(string Version, IReadOnlyDictionary<string, string> Settings)
 {
-    /// <summary>True when it is of that version or a later one.</summary>
+    /// <summary>True when PgBouncer has that version or a later one.</summary>
     public bool IsAtLeast(int major, int minor) => IsAtLeast(Version, major, minor);
 
-    /// <summary>A setting; empty when it has none of that name.</summary>
+    /// <summary>The value of a setting; empty when this version has no such setting.</summary>
     public string Setting(string name) => Settings.GetValueOrDefault(name, "");
 
     /// <summary>Whether a version, such as 1.25.2, is that one or a later one.</summary>
@@ -248,6 +244,6 @@ internal static class PoolerRestartJson
 {
     public static string ToJson(PoolerRestart restart) => JsonSerializer.Serialize(restart, EngineJson.Default.PoolerRestart);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static PoolerRestart? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.PoolerRestart);
 }

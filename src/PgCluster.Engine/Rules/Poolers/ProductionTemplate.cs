@@ -40,7 +40,7 @@ internal static class ProductionTemplate
 
     /// <summary>
     /// The configuration that PgBouncer runs with until the proxy knows the primary; it points to the first node. Without any database,
-    /// the keeper could not see that nothing is paused, and PgBouncer would log its RESUME as an error.
+    /// the controller could not see that nothing is paused, and PgBouncer would log its RESUME as an error.
     /// </summary>
     /// <inheritdoc cref="Text"/>
     public static string FirstConfig(ClusterConfig config, PoolerConfig pooler, string version) => Text(config, pooler, version)
@@ -86,7 +86,7 @@ internal static class ProductionTemplate
         "",
         "pool_mode = transaction",
         Setting("max_client_conn", MaxClients),
-        "; For each role. PostgreSQL's max_connections must cover the pools of all poolers.",
+        "; The pool size applies to each role. PostgreSQL's max_connections must cover the pools of all poolers.",
         Setting("default_pool_size", Math.Clamp(ServerConnections / Math.Max(1, config.Poolers.Count), 1, DefaultPoolSize)),
         "ignore_startup_parameters = extra_float_digits",
         .. PreparedStatements(version),
@@ -95,7 +95,7 @@ internal static class ProductionTemplate
         "server_login_retry = 0.1",
         Setting("tcp_user_timeout", (long)Math.Round(0.75 * config.Leader.Ttl.TotalMilliseconds)),
         .. Keepalives(config.Leader.Ttl),
-        "; Longer than any pause (failover.pause_expiry).",
+        "; Must be longer than any pause (failover.pause_expiry).",
         Setting("query_wait_timeout", Math.Max(120, 2 * (long)Math.Ceiling(config.Failover.PauseExpiry.TotalSeconds))),
         .. If(PoolerSetup.IsAtLeast(version, 1, 25), "query_wait_notify = 0"),
         "",

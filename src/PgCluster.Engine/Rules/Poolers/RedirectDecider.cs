@@ -3,19 +3,19 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>
-/// The rule for a redirect that its client left behind. The pointer in the source database decides, because it flips in the same
-/// transaction as the last change that was brought over.
+/// Resolves a pending redirect whose client has exited. The move state in the source database decides, because it changes in the same
+/// transaction as the last replicated change.
 /// </summary>
 internal static class RedirectDecider
 {
-    /// <summary>What to do about <paramref name="redirect"/>.</summary>
-    /// <param name="redirect">The redirect as it stands.</param>
-    /// <param name="pointer">What the source database says; null when it knows of no switchover.</param>
-    /// <param name="unattended">How long nobody has held the cluster's lock.</param>
-    /// <param name="patience">How long that has to be before a redirect is withdrawn.</param>
+    /// <summary>The action to take on <paramref name="redirect"/>.</summary>
+    /// <param name="redirect">The redirect as stored in etcd.</param>
+    /// <param name="pointer">The move state in the source database; null when it has none.</param>
+    /// <param name="unattended">How long the cluster lock has been free.</param>
+    /// <param name="patience">How long the lock must be free before a redirect is withdrawn.</param>
     public static RedirectAction Decide(Redirect redirect, SourcePointer? pointer, TimeSpan unattended, TimeSpan patience)
     {
-        // The pointer of a source on another server is not the one that was read here.
+        // When the source is on another server, the state that was read here is not the source's.
         if (redirect.State != RedirectState.Pending || redirect.LeadsAway)
         {
             return RedirectAction.None;
@@ -26,34 +26,34 @@ internal static class RedirectDecider
         {
             SourcePointer.UseNextDatabase => RedirectAction.Activate,
 
-            // Still able to flip: withdrawn now, its clients would be left with a database that refuses them.
+            // The cutover can still commit. Withdrawing now would leave the clients on a database that refuses them.
             SourcePointer.InProgress => RedirectAction.None,
             _ => unattended >= patience ? RedirectAction.Withdraw : RedirectAction.None,
         };
     }
 }
 
-/// <summary>What the primary's agent does about a redirect that is pending.</summary>
+/// <summary>The action that the primary's agent takes on a pending redirect.</summary>
 internal enum RedirectAction
 {
-    /// <summary>Nothing: its client goes on with it, or a person has to.</summary>
+    /// <summary>No action: the client of the move continues, or an operator must.</summary>
     None = 0,
 
-    /// <summary>Put it into force: the source database points away already.</summary>
+    /// <summary>Activate the redirect, because the source has already recorded the cutover.</summary>
     Activate,
 
-    /// <summary>Take it away: the source database stays in charge and nobody works on it any more.</summary>
+    /// <summary>Remove the redirect, because the source stays active and the move was abandoned.</summary>
     Withdraw,
 }
 
-/// <summary>The pointer in a source database that says whether it is still the one in charge.</summary>
-/// <param name="State">current_state as it is written there.</param>
-/// <param name="RunId">The switchover that wrote it; null when none did.</param>
+/// <summary>The move state in a source database, which says whether that database is still active.</summary>
+/// <param name="State">The value of current_state.</param>
+/// <param name="RunId">The database move that wrote it; null when none did.</param>
 internal sealed record SourcePointer(string State, Guid? RunId)
 {
-    /// <summary>A switchover copies and follows.</summary>
+    /// <summary>A database move is copying rows and replicating changes.</summary>
     public const string InProgress = "in_progress";
 
-    /// <summary>The other database is in charge; this one refuses.</summary>
+    /// <summary>The target is active, and this database refuses writes.</summary>
     public const string UseNextDatabase = "use_next_db";
 }

@@ -3,10 +3,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>What the client of a database move has read from the two servers. The target's system identifier is in the redirect.</summary>
+/// <summary>Facts that the client of a database move has read from both servers. The redirect has the target's system identifier.</summary>
 /// <param name="Source">The source's address; null when it is not known.</param>
 /// <param name="SourceSystem">The source's system identifier; null when it is not known.</param>
-/// <param name="SameServer">True when both databases are on one running server, by whatever addresses.</param>
+/// <param name="SameServer">True when both databases are on one running server, even if their addresses differ.</param>
 internal sealed record MoveServers(PrimaryAddress? Source = null, string? SourceSystem = null, bool SameServer = false);
 
 /// <summary>Decides which server the poolers will point to after a database move. Pure.</summary>
@@ -28,7 +28,7 @@ internal static class RouteRule
         {
             throw Refusal(
                 $"the source {servers.Source?.ToHostAndPort()} is not a server of cluster {config.Name}: its system identifier is "
-                + $"{servers.SourceSystem}, the cluster's is {system}. Connect to the cluster whose poolers point to the source");
+                + $"{servers.SourceSystem}, but the cluster's is {system}; connect to the cluster whose poolers point to the source");
         }
 
         // An equal identifier is not sufficient: a removed node and a restored backup keep the cluster's.
@@ -37,7 +37,7 @@ internal static class RouteRule
         {
             throw Refusal(
                 $"the target {wanted} has the address of node {node.Name}, but its system identifier is {wanted.SystemIdentifier} and "
-                + $"the cluster's is {system}. Remove the node from the cluster, or name the target by another address");
+                + $"the cluster's is {system}; remove the node from the cluster, or specify another address for the target");
         }
 
         var inCluster = node is not null || (servers.SameServer && fromCluster);
@@ -45,17 +45,17 @@ internal static class RouteRule
         if (sameServer && wanted.Database == wanted.SourceDatabase)
         {
             throw Refusal(
-                $"the poolers would still point to the source: to them {wanted} is the server that they use now. "
-                + "Name the target by the address at which the poolers reach it");
+                $"the poolers would still point to the source, because {wanted} is the database that they use now; "
+                + "specify the address at which the poolers reach the target");
         }
 
-        // A tunnel or a local server on the client's host. Each pooler resolves the address on its own host.
+        // The address may be a tunnel or a local server on the client's host, but each pooler resolves it on its own host.
         if (!inCluster && HostPort.IsLoopback(wanted.Host)
             && config.Nodes.FirstOrDefault(n => n.Port == wanted.Port && config.Poolers.Any(p => p.Node == n.Name)) is { } beside)
         {
             throw Refusal(
-                $"the pooler on {beside.Name} would point to that node's own server, because {wanted} is a loopback address. "
-                + "Name the target by the address at which the poolers reach it");
+                $"the pooler on {beside.Name} would point to that node's own server, because {wanted} is a loopback address; "
+                + "specify the address at which the poolers reach the target");
         }
 
         return wanted with { Before = before is null ? null : before with { Before = null }, InCluster = inCluster };

@@ -28,9 +28,9 @@ internal sealed record RejoinOrder(RepairMethod Request, RejoinMethod Planned, l
     /// <summary>Why this plan is more than what was ordered; null when it is not.</summary>
     public string? Against(RejoinPlan plan) =>
         plan.Method == RejoinMethod.Impossible ? plan.Why
-            : plan.Method > Planned ? $"it takes a {plan.Method} by now and not a {Planned}: {plan.Why}"
+            : plan.Method > Planned ? $"the node now needs method {plan.Method}, but {Planned} was planned: {plan.Why}"
             : DiscardedBytes is { } most && plan.DiscardedBytes is { } bytes && bytes > most
-                ? FormattableString.Invariant($"{bytes} bytes of its WAL would be discarded by now, {most} were planned: {plan.Why}")
+                ? FormattableString.Invariant($"{bytes} bytes of WAL would now be discarded, but only {most} were planned: {plan.Why}")
             : null;
 }
 

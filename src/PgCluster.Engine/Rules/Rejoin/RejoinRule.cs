@@ -15,7 +15,7 @@ internal static class RejoinRule
     {
         var plan = DecideIfItCanBeCopied(situation, options);
         return plan.Method == RejoinMethod.Clone && (situation.Node.CopyObstacle ?? situation.Upstream.CopyObstacle) is { } obstacle
-            ? plan with { Method = RejoinMethod.Impossible, Why = $"{plan.Why}, and no new copy can be made: {obstacle}" }
+            ? plan with { Method = RejoinMethod.Impossible, Why = $"{plan.Why}; a base backup is not possible: {obstacle}" }
             : plan;
     }
 
@@ -43,7 +43,8 @@ internal static class RejoinRule
             return plan with
             {
                 Method = RejoinMethod.Impossible,
-                Why = $"{plan.Why}. That WAL may hold acknowledged commits that {upstream.Name} lacks: Repair-PgClusterNode discards it",
+                Why = $"{plan.Why}; this WAL may contain acknowledged commits that {upstream.Name} lacks; "
+                    + "run Repair-PgClusterNode to discard it",
             };
         }
 
@@ -52,10 +53,10 @@ internal static class RejoinRule
             return plan;
         }
 
-        const string Why = "it has run as a primary after its data directory went back in time";
+        const string Why = "it ran as a primary after its data directory was reverted to an older state";
         return Decide(situation, options with { CloneAnyway = true }) is { Method: RejoinMethod.Clone } clone && options.AllowClone
             ? clone with { Why = Why }
-            : plan with { Method = RejoinMethod.Impossible, Why = $"{Why}, and needs a base backup: Repair-PgClusterNode -Method Clone" };
+            : plan with { Method = RejoinMethod.Impossible, Why = $"{Why}; run Repair-PgClusterNode -Method Clone to reinitialize it" };
     }
 
     private static RejoinPlan DecideIfItCanBeCopied(RejoinSituation situation, RejoinOptions options)
@@ -63,28 +64,28 @@ internal static class RejoinRule
         var (node, upstream) = situation;
         if (node is { Running: true, Role: NodeRole.Primary })
         {
-            return new RejoinPlan(RejoinMethod.Impossible, "it runs as a primary: it has to be stopped first");
+            return new RejoinPlan(RejoinMethod.Impossible, "it is running as a primary and must be stopped first");
         }
 
         if (!node.HasData)
         {
-            return Clone(new RejoinPlan(RejoinMethod.Clone, "it has no data directory to start from", DiscardedBytes: 0), options);
+            return Clone(new RejoinPlan(RejoinMethod.Clone, "its data directory is missing or empty", DiscardedBytes: 0), options);
         }
 
         if (node.SystemIdentifier != upstream.SystemIdentifier)
         {
             var why =
-                $"its data directory is of another cluster (system identifier {node.SystemIdentifier}, "
-                    + $"{upstream.Name} has {upstream.SystemIdentifier})";
+                $"its data directory belongs to another cluster (system identifier {node.SystemIdentifier}, "
+                    + $"but {upstream.Name} has {upstream.SystemIdentifier})";
             return options.CloneAnyway
-                ? new RejoinPlan(RejoinMethod.Clone, $"{why}, and a clone was asked for", KeepCopy: options.KeepCopy)
-                : new RejoinPlan(RejoinMethod.Impossible, $"{why}: only a clone that is asked for explicitly replaces it");
+                ? new RejoinPlan(RejoinMethod.Clone, $"{why}, and a base backup was requested", KeepCopy: options.KeepCopy)
+                : new RejoinPlan(RejoinMethod.Impossible, $"{why}; run Repair-PgClusterNode -Method Clone to replace it");
         }
 
         var loss = Compare(node, upstream);
         if (options.CloneAnyway)
         {
-            return loss with { Method = RejoinMethod.Clone, Why = "a clone was asked for", KeepCopy = options.KeepCopy };
+            return loss with { Method = RejoinMethod.Clone, Why = "a base backup was requested", KeepCopy = options.KeepCopy };
         }
 
         return loss.Method switch
@@ -92,13 +93,12 @@ internal static class RejoinRule
             RejoinMethod.Rewind => Rewind(node, upstream, loss, options),
             RejoinMethod.Clone => Clone(loss, options),
 
-            // It would ask for it for ever. Nothing is lost that is not in the copy, so there is nothing to keep.
+            // The standby would request that WAL forever. The base backup contains all of its data, so no copy is kept.
             _ when node.NextWal < upstream.OldestWal => Clone(
                 loss with
                 {
                     Method = RejoinMethod.Clone,
-                    Why = Text($"it needs the WAL from {node.NextWal} on, and the oldest that {upstream.Name} still has begins at ")
-                        + Text($"{upstream.OldestWal}")
+                    Why = Text($"it needs WAL from {node.NextWal}, but the oldest WAL on {upstream.Name} begins at {upstream.OldestWal}"),
                 },
                 options with { KeepCopy = false }),
             _ => loss,
@@ -110,8 +110,8 @@ internal static class RejoinRule
     {
         if (node.HalfRewound)
         {
-            // What its control file and WAL say is partly the upstream's by now: only the rewind itself still knows what the node had.
-            return new RejoinPlan(RejoinMethod.Rewind, "an earlier rewind did not come to its end, so it must not be started as it is");
+            // Its control file and WAL are now partly the upstream's, so they no longer show what the node had.
+            return new RejoinPlan(RejoinMethod.Rewind, "an earlier pg_rewind was interrupted and must be repeated before it can start");
         }
 
         var own = node.History;
@@ -119,7 +119,7 @@ internal static class RejoinRule
         {
             return new RejoinPlan(
                 RejoinMethod.Clone, Text(
-                    $"its timeline {own.Timeline} and timeline {upstream.History.Timeline} of {upstream.Name} have no ancestor in common"));
+                    $"its timeline {own.Timeline} and timeline {upstream.History.Timeline} of {upstream.Name} have no common ancestor"));
         }
 
         // An upstream that never left the timeline they parted on may be behind that point: then the position is what they share.
@@ -132,35 +132,38 @@ internal static class RejoinRule
             beyond, "", fork.Lsn, own.Timeline, node.WalEnd is { } end ? limit.BytesBehind(end) : null,
             node.WalEnd > limit ? limit : null, node.WalEnd > limit ? node.WalEnd : null);
         var parting = fork.Lsn is { } at
-            ? Text($"{upstream.Name} left timeline {fork.Timeline} at {at}")
-            : Text($"{upstream.Name} is at {limit} of the same timeline {fork.Timeline}");
+            ? Text($"{upstream.Name} branched off timeline {fork.Timeline} at {at}")
+            : Text($"{upstream.Name} is at {limit} on the same timeline {fork.Timeline}");
         if (own.Timeline != fork.Timeline)
         {
-            return loss with { Why = Text($"it went on on timeline {own.Timeline}, which {upstream.Name} does not know; {parting}") };
+            return loss with
+            {
+                Why = Text($"it is on timeline {own.Timeline}, which is not in the history of {upstream.Name} ({parting})")
+            };
         }
 
         if (node.WalEnd is { } known)
         {
             return known > limit
-                ? loss with { Why = Text($"its WAL ends at {known}, beyond what {upstream.Name} has: {parting}") }
-                : Follow(Text($"its WAL ends at {known}; {parting}"), fork.Lsn);
+                ? loss with { Why = Text($"its WAL has diverged and ends at {known} ({parting})") }
+                : Follow(Text($"its WAL ends at {known} and has not diverged ({parting})"), fork.Lsn);
         }
 
         if (node.Checkpoint >= limit)
         {
-            return loss with { Why = Text($"its latest checkpoint is at {node.Checkpoint}, beyond what {upstream.Name} has: {parting}") };
+            return loss with { Why = Text($"its WAL has diverged, with its latest checkpoint at {node.Checkpoint} ({parting})") };
         }
 
         // A clean primary wrote nothing after its shutdown checkpoint, and no timeline forks inside a record.
         return node is { CleanShutdown: true, Role: NodeRole.Primary }
-            ? Follow(Text($"it was shut down at {node.Checkpoint}; {parting}"), fork.Lsn)
-            : loss with { Why = Text($"nobody can say where its WAL ends; {parting}") };
+            ? Follow(Text($"it was shut down cleanly at {node.Checkpoint} and has not diverged ({parting})"), fork.Lsn)
+            : loss with { Why = Text($"the end of its WAL is unknown, so it may have diverged ({parting})") };
     }
 
     private static RejoinPlan Rewind(RejoinNode node, RejoinUpstream upstream, RejoinPlan loss, RejoinOptions options)
     {
-        var obstacle = !node.CanBeRewound ? "pg_rewind needs wal_log_hints or data checksums, and both are off"
-            : !upstream.FullPageWrites ? $"pg_rewind needs full_page_writes on {upstream.Name}, and it is off"
+        var obstacle = !node.CanBeRewound ? "pg_rewind needs wal_log_hints or data checksums, but both are off"
+            : !upstream.FullPageWrites ? $"pg_rewind needs full_page_writes, which is off on {upstream.Name}"
             : !options.AllowRewind ? "pg_rewind is not allowed"
             : null;
         return obstacle is null
@@ -170,7 +173,7 @@ internal static class RejoinRule
 
     private static RejoinPlan Clone(RejoinPlan loss, RejoinOptions options) => options.AllowClone || options.CloneAnyway
         ? loss with { KeepCopy = options.KeepCopy }
-        : loss with { Method = RejoinMethod.Impossible, Why = $"{loss.Why}; a new base backup would help and is not allowed" };
+        : loss with { Method = RejoinMethod.Impossible, Why = $"{loss.Why}; a base backup is needed but not allowed" };
 
     private static RejoinPlan Follow(string why, Lsn? fork) => new(RejoinMethod.Follow, why, fork, DiscardedBytes: 0);
 

@@ -43,22 +43,22 @@ internal sealed class NodePreference : IComparer<RankingKey>
     /// <summary>The order of two nodes.</summary>
     internal int Compare(Standing x, Standing y) => Decide(x, y, out _);
 
-    /// <summary>What put one node before another, in words.</summary>
-    /// <param name="first">The one that was taken.</param>
-    /// <param name="second">The one that was not.</param>
+    /// <summary>Explains why one node ranks above another. In the text, "this node" is the second one.</summary>
+    /// <param name="first">The node that was chosen.</param>
+    /// <param name="second">The node that was not.</param>
     public string Why(RankingKey first, RankingKey second)
     {
         _ = Decide(Stand(first), Stand(second), out var by);
         return by switch
         {
             Criterion.Wal => $"{first.Name} has more WAL",
-            Criterion.Sync => $"{first.Name} is {first.SyncState} and it is {second.SyncState}",
-            Criterion.Domain => $"{first.Name} is in another failure domain than {second.FailureDomain}",
+            Criterion.Sync => $"{first.Name} is {first.SyncState} and this node is {second.SyncState}",
+            Criterion.Domain => $"{first.Name} is outside failure domain {second.FailureDomain}",
             Criterion.Weight =>
-                string.Create(CultureInfo.InvariantCulture, $"{first.Name} has weight {first.Weight} and it has {second.Weight}"),
-            Criterion.Lag => $"{first.Name} has less to replay",
-            Criterion.Streams => $"{first.Name} streams already",
-            _ => $"{first.Name} goes before it by name",
+                string.Create(CultureInfo.InvariantCulture, $"{first.Name} has weight {first.Weight} and this node has {second.Weight}"),
+            Criterion.Lag => $"{first.Name} has less WAL to replay",
+            Criterion.Streams => $"{first.Name} is already streaming",
+            _ => $"{first.Name} comes first by name",
         };
     }
 

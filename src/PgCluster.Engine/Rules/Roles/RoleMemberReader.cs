@@ -59,7 +59,7 @@ internal static class RoleMemberReader
         var member = Text(all, "name");
         if (member.Length == 0)
         {
-            throw Wrong($"a member has no name; its fields are {(all.Count == 0 ? "none" : string.Join(", ", all.Keys))}");
+            throw Wrong($"a member has no name (fields found: {(all.Count == 0 ? "none" : string.Join(", ", all.Keys))})");
         }
 
         if (all.ContainsKey("state"))
@@ -80,10 +80,10 @@ internal static class RoleMemberReader
             });
         }
 
-        // One that is misspelt would change the plan without a word.
+        // A misspelled field would silently change the plan.
         if (unknown.Count > 0)
         {
-            throw Wrong($"{member} has a field '{unknown[0]}' that no member has; known are {string.Join(", ", Known)}");
+            throw Wrong($"{member} has an unknown field '{unknown[0]}'; valid fields are {string.Join(", ", Known)}");
         }
 
         var isPrimary = all.TryGetValue("role", out var role) && role is string text && Plain(text) == "primary";
@@ -155,7 +155,7 @@ internal static class RoleMemberReader
             Convert.ToString(value, CultureInfo.InvariantCulture), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture,
             out var number)
             ? number
-            : throw Wrong($"{Shown(field)} of {member} is '{value}', and should be a whole number"),
+            : throw Wrong($"{Shown(field)} of {member} must be an integer, not '{value}'"),
     };
 
     private static bool? Flag(Dictionary<string, object?> all, string field, string member) => all.GetValueOrDefault(field) switch
@@ -164,7 +164,7 @@ internal static class RoleMemberReader
         bool flag => flag,
         var value => bool.TryParse(Convert.ToString(value, CultureInfo.InvariantCulture), out var flag)
             ? flag
-            : throw Wrong($"{Shown(field)} of {member} is '{value}', and should be true or false"),
+            : throw Wrong($"{Shown(field)} of {member} must be true or false, not '{value}'"),
     };
 
     private static string? Suspension(Dictionary<string, object?> all) => all.GetValueOrDefault("suspended") switch
@@ -184,7 +184,7 @@ internal static class RoleMemberReader
             ? choice
             : throw Wrong(
                 $"{field} of {member} is '{value}'; "
-                    + $"known are {(typeof(T) == typeof(MemberRole) ? "Primary, " : "")}{string.Join(", ", Enum.GetNames<T>())}"),
+                    + $"valid values are {(typeof(T) == typeof(MemberRole) ? "Primary, " : "")}{string.Join(", ", Enum.GetNames<T>())}"),
     };
 
     private static PgClusterException Wrong(string message) => new(Reason.InvalidArgument, message);

@@ -51,33 +51,33 @@ internal static class RolePlanner
         public Draft(IReadOnlyList<RoleMember> members, RoleRequest request)
         {
             _request = request;
-            Check(request.Voters >= 1, "at least one voter is needed, the primary");
-            Check(request.StandBys >= 0, "the number of non-voting standbys cannot be negative");
-            Check(request.MaxSteps >= 1, "a plan may have one change at least");
+            Check(request.Voters >= 1, "the number of Voter nodes must be at least 1, because it includes the primary");
+            Check(request.StandBys >= 0, "the number of StandBy nodes cannot be negative");
+            Check(request.MaxSteps >= 1, "the maximum number of changes must be at least 1");
             _places = new Dictionary<string, int>(members.Count, StringComparer.Ordinal);
             for (var i = 0; i < members.Count; i++)
             {
-                Check(members[i].Name.Length > 0, "every member has a name");
-                Check(_places.TryAdd(members[i].Name, i), $"{members[i].Name} is there twice");
+                Check(members[i].Name.Length > 0, "every member must have a name");
+                Check(_places.TryAdd(members[i].Name, i), $"{members[i].Name} is listed twice");
             }
 
-            // What is said of the primary besides does not matter: it is the one that commits are written on.
+            // The primary is always a Voter, regardless of its stated role, because it has every commit.
             _before = [.. members.Select(m => m.IsPrimary ? m with { Role = MemberRole.Voter } : m)];
             _after = [.. _before];
             switch (_after.Where(m => m.IsPrimary).ToArray())
             {
                 case []:
                     throw new PgClusterException(
-                        Reason.NoPrimary, "no member is the primary, and without one there is nobody whose standbys could be chosen");
+                        Reason.NoPrimary, "cannot plan replication roles, because no member is the primary");
                 case [{ IsOnline: false } gone]:
                     throw new PgClusterException(
-                        Reason.NoPrimary, $"the primary {gone.Name} is offline: who leads is decided by an election, and roles after that")
+                        Reason.NoPrimary, $"cannot plan replication roles while the primary {gone.Name} is offline")
                     {
                         Target = gone.Name
                     };
                 case { Length: > 1 } several:
                     throw new PgClusterException(
-                        Reason.SplitBrain, $"{string.Join(" and ", several.Select(m => m.Name))} are both the primary");
+                        Reason.SplitBrain, $"more than one member is a primary: {string.Join(", ", several.Select(m => m.Name))}");
             }
         }
 
@@ -89,7 +89,7 @@ internal static class RolePlanner
                 {
                     _isComplete = false;
                     _warnings.Add(string.Create(
-                        CultureInfo.InvariantCulture, $"more than {_request.MaxSteps} changes are needed; the rest is for the next plan"));
+                        CultureInfo.InvariantCulture, $"more than {_request.MaxSteps} changes are needed; the next plan has the rest"));
                     break;
                 }
 
@@ -111,7 +111,7 @@ internal static class RolePlanner
             {
                 throw new PgClusterException(
                     Reason.NodeNotFound,
-                    $"there is no member '{node}' among {string.Join(", ", _before.Select(m => m.Name))}") { Target = node };
+                    $"there is no member '{node}'; the members are {string.Join(", ", _before.Select(m => m.Name))}") { Target = node };
             }
 
             var own = _after[place];
@@ -123,7 +123,7 @@ internal static class RolePlanner
 
             if (own.IsPrimary && !MovePrimary(own))
             {
-                _warnings.Add($"{node} stays the primary: no other voter is online that could lead");
+                _warnings.Add($"{node} stays the primary, because no other synchronous candidate is online");
                 return;
             }
 
@@ -134,14 +134,16 @@ internal static class RolePlanner
 
             if (given.IsNone && own.Role == MemberRole.Voter && _request.Mode == RoleMode.Strict)
             {
-                _warnings.Add($"{node} stays a voter: nobody can take its place, and commits could wait for it when it is stopped");
+                _warnings.Add($"{node} stays a synchronous candidate, because no node can replace it; stopping it could block commits");
                 return;
             }
 
             var degrades = given.IsNone && own.Role == MemberRole.Voter;
             Change(
                 _places[node], MemberRole.Spare,
-                given.IsNone ? $"{node} leaves, and nobody can take its place" : $"{node} leaves, and {given.Candidates[0]} has its place",
+                given.IsNone
+                    ? $"{node} is drained, and no node can replace it"
+                    : $"{node} is drained, and {given.Candidates[0]} replaces it",
                 degrades, []);
         }
 
@@ -219,7 +221,7 @@ internal static class RolePlanner
                 Node = voters[0],
                 From = MemberRole.Voter,
                 To = MemberRole.Voter,
-                Why = $"{leaver.Name} leaves, and {voters[0]} leads in its place",
+                Why = $"{leaver.Name} is drained, and {voters[0]} becomes the primary",
                 Otherwise = voters[1..],
             });
             _after[_places[leaver.Name]] = leaver with { IsPrimary = false };
@@ -256,11 +258,12 @@ internal static class RolePlanner
             else if (voters < _request.Voters)
             {
                 _warnings.Add(string.Create(
-                    CultureInfo.InvariantCulture, $"only {voters} of {_request.Voters} requested voters: nobody else can be one"));
+                    CultureInfo.InvariantCulture,
+                    $"the cluster has only {voters} of {_request.Voters} requested synchronous candidates, and no other node is eligible"));
             }
 
             _warnings.AddRange(_after.Where(m => m is { Role: MemberRole.Voter, IsOnline: false })
-                .Select(m => $"{m.Name} is offline and stays a voter: nobody can take its place"));
+                .Select(m => $"{m.Name} is offline but stays a synchronous candidate, because no node can replace it"));
         }
 
         private string Explain(RoleMember member, RoleCount census)
@@ -272,13 +275,15 @@ internal static class RolePlanner
 
             if (member.Role == MemberRole.Voter)
             {
-                return member.IsOnline ? "is a voter already" : "is offline, and stays a voter because nobody can take its place";
+                return member.IsOnline
+                    ? "is already a synchronous candidate"
+                    : "is offline but stays a synchronous candidate, because no node can replace it";
             }
 
             if (!member.IsOnline)
             {
                 return member.Role == MemberRole.StandBy
-                    ? "is offline, and stays a non-voting standby because nobody can take its place"
+                    ? "is offline but stays a StandBy, because no node can replace it"
                     : "is offline";
             }
 
@@ -287,14 +292,14 @@ internal static class RolePlanner
                 return $"is {suspended}";
             }
 
-            var voter = member.NoFailover ? "is marked no_failover"
+            var voter = member.NoFailover ? "no_failover is set"
                 : RoleRule.IsTooSmall(_after, _request) ? RoleRule.TooSmall(_after.Length, _request)
-                : After(MemberRole.Voter, member) ?? Enough(census.Voters, "voters");
+                : After(MemberRole.Voter, member) ?? Enough(census.Voters);
             return member.Role == MemberRole.StandBy
-                ? $"is a non-voting standby already; no voter: {voter}"
-                : $"no voter: {voter}; no non-voting standby: " + (RoleRule.IsTooSmall(_after, _request)
-                    ? "its primary is alone"
-                    : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "non-voting standbys"));
+                ? $"stays a StandBy; not a synchronous candidate, because {voter}"
+                : $"not a synchronous candidate, because {voter}; not a StandBy, because " + (RoleRule.IsTooSmall(_after, _request)
+                    ? "the cluster is too small"
+                    : After(MemberRole.StandBy, member) ?? Enough(census.StandBys));
         }
 
         /// <summary>
@@ -303,8 +308,7 @@ internal static class RolePlanner
         private string? After(MemberRole role, RoleMember member) =>
             _last.TryGetValue(role, out var last) ? last.Preference.Why(last.Taken, RoleRule.Merits(member)) : null;
 
-        private static string Enough(int there, string what) =>
-            string.Create(CultureInfo.InvariantCulture, $"the {there} {what} that there are stay");
+        private static string Enough(int count) => string.Create(CultureInfo.InvariantCulture, $"the cluster already has {count}");
     }
 }
 
@@ -313,6 +317,6 @@ internal static class RolePlanJson
 {
     public static string ToJson(RolePlan plan) => JsonSerializer.Serialize(plan, EngineJson.Default.RolePlan);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static RolePlan? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.RolePlan);
 }

@@ -46,10 +46,10 @@ internal static class RoleRule
         return own.Role == MemberRole.Voter
             ? Give(
                 MemberRole.Voter, others.Where(RoleCount.MayVote), census.VoterPreference, int.MaxValue,
-                _ => $"{self} leaves, and its vote goes to another")
+                _ => $"{self} is drained, and another node replaces it as a synchronous candidate")
             : Give(
                 MemberRole.StandBy, others.Where(m => m.Suspended is null), census.StandByPreference, int.MaxValue,
-                _ => $"{self} leaves, and another streams in its place");
+                _ => $"{self} is drained, and another node replaces it as a StandBy");
     }
 
     /// <summary>The next change; none when the roles are as asked for, or as near to that as the members allow.</summary>
@@ -76,7 +76,7 @@ internal static class RoleRule
     /// <summary>Why a small cluster has one voter.</summary>
     internal static string TooSmall(int members, RoleRequest request) => string.Create(
         CultureInfo.InvariantCulture,
-        $"{members} members are too few for {request.Voters} voters: ask for {members} voters and each is one");
+        $"a cluster of {members} nodes is too small for {request.Voters} synchronous candidates (request {members} to use every node)");
 
     /// <summary>What the order of preference looks at.</summary>
     internal static RankingKey Merits(RoleMember member) =>
@@ -95,8 +95,8 @@ internal static class RoleRule
         var decision = Give(
             MemberRole.Voter, members.Where(m => IsCandidate(m) && preference.IsElsewhere(m.FailureDomain)), preference, most,
             m => m.FailureDomain.Length == 0
-                ? $"{m.Name} shares no failure domain with a voter, and one domain has two"
-                : $"failure domain {m.FailureDomain} has no voter, and another has two");
+                ? $"{m.Name} is in a failure domain of its own, while another domain has several synchronous candidates"
+                : $"failure domain {m.FailureDomain} has no synchronous candidate, while another has several");
         return decision.IsNone ? null : decision;
     }
 
@@ -107,7 +107,7 @@ internal static class RoleRule
         {
             var added = Give(
                 MemberRole.Voter, members.Where(IsCandidate), census.VoterPreference, most,
-                _ => TooFew(census.Voters, request.Voters, "voters"));
+                _ => TooFew(census.Voters, request.Voters, "synchronous candidates"));
             if (!added.IsNone || request.Mode == RoleMode.Strict)
             {
                 return added.IsNone ? null : added;
@@ -117,8 +117,8 @@ internal static class RoleRule
                 MemberRole.Spare, members.Where(m => m is { Role: MemberRole.Voter, IsOnline: false, IsPrimary: false }), _ => 0, most,
                 m => string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{m.Name} is offline and nobody can take its place: dropped, so that commits go on with {census.Voters} of "
-                        + $"{request.Voters} voters"));
+                    $"{m.Name} is offline and no node can replace it, so commits continue with {census.Voters} of "
+                        + $"{request.Voters} synchronous candidates"));
             return dropped.IsNone ? null : dropped with { Degrades = true };
         }
 
@@ -132,7 +132,7 @@ internal static class RoleRule
         return Take(
             MemberRole.Spare, members.Where(m => RoleCount.CountsAsVoter(m) && !m.IsPrimary && (!crowded || census.VotersBeside(m) > 1)),
             census.VotersBeside, most,
-            m => TooMany(census.Voters, request.Voters, "voters", m, census.VotersBeside(m)));
+            m => TooMany(census.Voters, request.Voters, "synchronous candidates", m, census.VotersBeside(m)));
     }
 
     /// <summary>Members that hand over, and voters that are of no use, once their places are taken.</summary>
@@ -141,7 +141,7 @@ internal static class RoleRule
         var missing = census.Voters < request.Voters;
         var leavers = members.Where(m => m is { HandsOver: true, Suspended: not null, IsPrimary: false, Role: not MemberRole.Spare })
             .ToArray();
-        var left = Take(MemberRole.Spare, leavers, m => m.Role == MemberRole.Voter ? 1 : 0, most, m => $"{m.Name} hands over");
+        var left = Take(MemberRole.Spare, leavers, m => m.Role == MemberRole.Voter ? 1 : 0, most, m => $"{m.Name} is drained");
         if (!left.IsNone)
         {
             return left with { Degrades = missing && leavers.Any(m => m.Role == MemberRole.Voter) };
@@ -150,7 +150,7 @@ internal static class RoleRule
         var barred = Take(
             MemberRole.StandBy,
             members.Where(m => m is { Role: MemberRole.Voter, IsOnline: true, IsPrimary: false } && !RoleCount.MayVote(m)), _ => 0, most,
-            m => $"{m.Name} {Bar(m)}, so that no commit may wait for it");
+            m => $"{m.Name} cannot be a synchronous candidate, because it {Bar(m)}");
         if (!barred.IsNone)
         {
             return barred with { Degrades = missing };
@@ -161,8 +161,8 @@ internal static class RoleRule
             members.Where(m => m is { Role: MemberRole.Voter, IsOnline: false, IsPrimary: false } && (!missing || !RoleCount.MayVote(m))),
             _ => 0, most,
             m => missing
-                ? $"{m.Name} {Bar(m)}, so that no commit may wait for it"
-                : $"{m.Name} is offline, and there are voters enough without it");
+                ? $"{m.Name} cannot be a synchronous candidate, because it {Bar(m)}"
+                : $"{m.Name} is offline, and there are enough synchronous candidates without it");
         return gone.IsNone ? null : gone with { Degrades = missing };
     }
 
@@ -172,14 +172,14 @@ internal static class RoleRule
             ? Give(
                 MemberRole.StandBy, members.Where(m => m is { Role: MemberRole.Spare, IsOnline: true, Suspended: null }),
                 census.StandByPreference, most,
-                _ => TooFew(census.StandBys, request.StandBys, "non-voting standbys"))
+                _ => TooFew(census.StandBys, request.StandBys, "StandBy nodes"))
             : census.StandBys > request.StandBys
                 ? Take(
                     MemberRole.Spare, members.Where(RoleCount.CountsAsStandBy), census.StandBysBeside, most,
-                    m => TooMany(census.StandBys, request.StandBys, "non-voting standbys", m, census.StandBysBeside(m)))
+                    m => TooMany(census.StandBys, request.StandBys, "StandBy nodes", m, census.StandBysBeside(m)))
                 : Take(
                     MemberRole.Spare, members.Where(m => m is { Role: MemberRole.StandBy, IsOnline: false, Suspended: null }), _ => 0, most,
-                    m => $"{m.Name} is offline, and there are enough non-voting standbys without it");
+                    m => $"{m.Name} is offline, and there are enough StandBy nodes without it");
 
     /// <summary>What an administrator has against a member as a voter.</summary>
     internal static string Bar(RoleMember member) => member.Suspended is { } suspended ? $"is {suspended}" : "is marked no_failover";
@@ -212,12 +212,12 @@ internal static class RoleRule
     }
 
     private static string TooFew(int there, int asked, string what) =>
-        string.Create(CultureInfo.InvariantCulture, $"only {there} of {asked} requested {what}");
+        string.Create(CultureInfo.InvariantCulture, $"the cluster has only {there} of {asked} requested {what}");
 
     private static string TooMany(int there, int asked, string what, RoleMember member, int beside) => string.Create(
         CultureInfo.InvariantCulture,
-        $"there are {there} {what} and {asked} are asked "
-            + $"for{(beside > 1 ? $"; {beside} of them are in failure domain {member.FailureDomain}" : "")}");
+        $"the cluster has {there} {what} but needs only {asked}"
+            + $"{(beside > 1 ? $"; {beside} of them are in failure domain {member.FailureDomain}" : "")}");
 }
 
 /// <summary>One change of a role, with everybody it could be made with.</summary>
@@ -228,7 +228,7 @@ internal static class RoleRule
 internal sealed record RoleDecision(MemberRole Role, IReadOnlyList<string> Candidates, string Why, bool Degrades = false)
 {
     /// <summary>Nothing is to be done.</summary>
-    public static RoleDecision None { get; } = new(MemberRole.Spare, [], "nothing is to be done");
+    public static RoleDecision None { get; } = new(MemberRole.Spare, [], "no change is needed");
 
     /// <summary>True when nothing is to be done.</summary>
     public bool IsNone => Candidates.Count == 0;

@@ -18,7 +18,7 @@ namespace PgCluster.Engine.Rules;
 internal sealed class CommitQuorum(
     SynchronousPolicyRecord? recorded, LastLeader? last, IReadOnlyList<(string Name, PostgresStatus? Server)> nodes)
 {
-    /// <summary>True when etcd is known to have gone back in time, and no leader has written the records since.</summary>
+    /// <summary>True when etcd is known to have been reverted to an older state, and no leader has written the records since.</summary>
     public bool RecordsAreOutdated { get; init; }
 
     /// <summary>
@@ -26,12 +26,12 @@ internal sealed class CommitQuorum(
     /// </summary>
     public static int VotesNeeded(int standbys, int count) => count == 0 ? 0 : Math.Max(1, standbys - count + 1);
 
-    /// <summary>True for a standby that runs and belongs to the agent: only such a server knows how much WAL it has.</summary>
+    /// <summary>True for a running standby that the agent manages. Only such a server reports reliably how much WAL it has.</summary>
     public static bool IsStandby(PostgresStatus? server) =>
         server is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming, Restoring: false };
 
     /// <summary>
-    /// The WAL that as many standbys as a commit waits for have replayed; null when commits wait for none, or too few stream.
+    /// The position that the required number of synchronous standbys have replayed; null when there are none, or too few stream.
     /// </summary>
     public static Lsn? Replicated(string name, PostgresStatus primary, IReadOnlyCollection<string> nodes)
     {
@@ -45,17 +45,17 @@ internal sealed class CommitQuorum(
             .OrderDescending().ElementAtOrDefault(policy.Count - 1);
     }
 
-    /// <summary>What is known of the commits that the standby <paramref name="candidate"/> has.</summary>
+    /// <summary>Determines whether the standby <paramref name="candidate"/> has every acknowledged commit.</summary>
     public QuorumProof Judge(string candidate)
     {
         if (nodes.FirstOrDefault(n => n.Name == candidate).Server is not { } server)
         {
-            return Doubt($"the agent of {candidate} does not answer");
+            return Doubt($"the agent of {candidate} does not respond");
         }
 
         if (recorded is null)
         {
-            return Doubt($"{last?.Node ?? "the last primary"} has not recorded which standbys its commits waited for");
+            return Doubt($"etcd has no record of the synchronous standbys of {last?.Node ?? "the last primary"}");
         }
 
         var position = WalPosition.Of(server);
@@ -67,7 +67,7 @@ internal sealed class CommitQuorum(
 
         if (last is not null && recorded.Primary != last.Node)
         {
-            return Doubt($"{last.Node} was the last leader, and the synchronous policy on record is that of {recorded.Primary}");
+            return Doubt($"the last leader was {last.Node}, but etcd records the synchronous standbys of {recorded.Primary}");
         }
 
         var open = recorded.InForce.Where(p => !IsSettled(p, candidate, position)).ToArray();
@@ -75,27 +75,27 @@ internal sealed class CommitQuorum(
         string[] doubts = [.. counts.Where(c => !c.Met).Select(c => c.Text)];
         if (doubts.Length == 0 && position.Lsn < last?.Replicated)
         {
-            return Doubt($"synchronous standbys had the WAL up to {last.Replicated}, and {candidate} has it only up to {position.Lsn}");
+            return Doubt($"synchronous standbys had WAL up to {last.Replicated}, but {candidate} has WAL only up to {position.Lsn}");
         }
 
         return new(doubts, open.FirstOrDefault(p => p.Count == 0)?.Primary, last?.DurabilityGaps ?? [], counts.Length == 0
-            ? $"{candidate} has the WAL of every recorded synchronous policy"
+            ? $"{candidate} has the WAL of all synchronous commits"
             : string.Join("; ", counts.Select(c => c.Text)));
     }
 
     private static QuorumProof Doubt(string why) => new([why], null, [], why);
 
     /// <summary>
-    /// A promotion has proved where the policy's commits end, or the candidate wrote them and its disk has not gone back.
+    /// True when the candidate has all WAL up to the promotion that ended the policy, or wrote that WAL itself and still has it.
     /// </summary>
     private bool IsSettled(SynchronousPolicyRecord policy, string candidate, WalPosition position) =>
         (policy.EndsAt is { } end && position.Contains(end))
-        || (policy.Primary == candidate && !HasGoneBack(candidate, position));
+        || (policy.Primary == candidate && !HasLostWal(candidate, position));
 
     /// <summary>
     /// True for the last leader when it has less WAL than it had flushed. It may also have lost what it confirmed as a standby.
     /// </summary>
-    private bool HasGoneBack(string name, WalPosition position) => last?.Node == name && position.Lsn < last.Flushed;
+    private bool HasLostWal(string name, WalPosition position) => last?.Node == name && position.Lsn < last.Flushed;
 
     private (bool Met, string Text) Count(SynchronousPolicyRecord policy, string candidate, WalPosition position)
     {
@@ -103,12 +103,12 @@ internal sealed class CommitQuorum(
         var needed = VotesNeeded(members.Count, policy.Count);
         var votes = nodes.Count(n => members.Contains(n.Name) && n.Server is { } server
             && (IsStandby(server)
-                ? !WalPosition.Of(server).IsAheadOf(position) && !HasGoneBack(n.Name, WalPosition.Of(server))
+                ? !WalPosition.Of(server).IsAheadOf(position) && !HasLostWal(n.Name, WalPosition.Of(server))
                 : NeverStreamedUnder(policy, n.Name, server)));
         return (votes >= needed, string.Create(
             CultureInfo.InvariantCulture,
-            $"a commit of {policy.Primary} was on {policy.Count} of {string.Join(", ", members)}; "
-            + $"{needed} of them have to answer and have no more than {candidate}, {votes} do"));
+            $"commits on {policy.Primary} waited for {policy.Count} of ({string.Join(", ", members)}), "
+                + $"so {needed} of them must report no more WAL than {candidate}; {votes} did"));
     }
 
     /// <summary>A former primary that has been down since before the policy began has acknowledged nothing under it.</summary>
@@ -117,12 +117,10 @@ internal sealed class CommitQuorum(
         && server.Timeline < policy.Timeline
         && recorded!.InForce.TakeWhile(newer => !ReferenceEquals(newer, policy)).All(newer => newer.Primary != name);
 
-    /// <summary>
-    /// Outdated records say nothing of where a commit is, so every node must be known to have no more than the candidate.
-    /// </summary>
+    /// <summary>Outdated records do not show which nodes have a commit, so every node must report no more WAL than the candidate.</summary>
     private QuorumProof WithoutRecords(string candidate, PostgresStatus own)
     {
-        const string Outdated = "the records in etcd are older than the servers";
+        const string Outdated = "the records in etcd are outdated";
         var position = WalPosition.Of(own);
         string[] unknown = [.. Others(candidate, own).Where(n => !HasNoMore(n.Server)).Select(n => n.Name)];
         return unknown.Length == 0
@@ -140,11 +138,11 @@ internal sealed class CommitQuorum(
         nodes.Where(n => n.Name != candidate && (n.Server?.SystemIdentifier ?? own.SystemIdentifier) == own.SystemIdentifier);
 }
 
-/// <summary>What <see cref="CommitQuorum"/> knows of a candidate.</summary>
-/// <param name="Doubts">Why it may lack a commit that waited for synchronous standbys; empty when it has all of those.</param>
+/// <summary>The finding of <see cref="CommitQuorum"/> for one candidate.</summary>
+/// <param name="Doubts">The reasons why it may lack a synchronous commit; empty when it has all of them.</param>
 /// <param name="AcknowledgedAlone">The primary whose commits waited for no standby and may be missing; null when there is none.</param>
-/// <param name="Gaps">Settings by which a commit may have been acknowledged although the policy was not met.</param>
-/// <param name="Evidence">The count of the votes, in words.</param>
+/// <param name="Gaps">Settings that may have let a commit return before the policy was met.</param>
+/// <param name="Evidence">The count of the votes, for users.</param>
 internal sealed record QuorumProof(IReadOnlyList<string> Doubts, string? AcknowledgedAlone, IReadOnlyList<string> Gaps, string Evidence)
 {
     /// <summary>True when the candidate has every acknowledged commit.</summary>
@@ -152,7 +150,7 @@ internal sealed record QuorumProof(IReadOnlyList<string> Doubts, string? Acknowl
 
     /// <summary>Why the candidate may lack an acknowledged commit; null when it has all of them.</summary>
     public string? Risk => Doubts.Count > 0 ? string.Join("; ", Doubts)
-        : AcknowledgedAlone is { } primary ? $"commits of {primary} waited for no standby"
-        : Gaps.Count > 0 ? $"not every commit waited for a standby: {string.Join("; ", Gaps)}"
+        : AcknowledgedAlone is { } primary ? $"{primary} acknowledged commits without a synchronous standby"
+        : Gaps.Count > 0 ? $"some commits may not have waited for a standby: {string.Join("; ", Gaps)}"
         : null;
 }

@@ -3,10 +3,10 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>How long each standby has been well, or away, as the leader's looks at its own server tell.</summary>
+/// <summary>Tracks how long each standby has been healthy or absent, from the leader's probes of its own server.</summary>
 /// <remarks>
-/// Away: it does not stream, or it streams and has flushed nothing for <see cref="SynchronousPolicyRule.Settled"/> although there was WAL,
-/// or the observers miss it.
+/// A standby is absent when it does not stream, when it has flushed none of the pending WAL for
+/// <see cref="SynchronousPolicyRule.Settled"/>, or when the health observers consider it unhealthy.
 /// </remarks>
 internal sealed class StandbyWatch(
     NodeConfig self, ClusterConfig config, Func<string, bool?> isHealthy, Func<string, bool> isSuspended, Func<string, bool> isVoter,
@@ -14,10 +14,10 @@ internal sealed class StandbyWatch(
 {
     private readonly Dictionary<string, Track> _tracks = new(StringComparer.Ordinal);
 
-    /// <summary>Forgets everything: another term begins, or the server comes back.</summary>
+    /// <summary>Resets the tracking, at the start of a term or after a restart of the server.</summary>
     public void Clear() => _tracks.Clear();
 
-    /// <summary>One look.</summary>
+    /// <summary>Processes one probe of the leader's server.</summary>
     public IReadOnlyList<SynchronousStandby> Look(PostgresStatus server)
     {
         var now = time.GetTimestamp();
@@ -39,13 +39,14 @@ internal sealed class StandbyWatch(
 
         track.Flushed = flushed;
         var stalled = time.GetElapsedTime(track.MovedAt.Value, now) >= SynchronousPolicyRule.Settled;
-        var isHere = flushed is not null && !stalled && isHealthy(node.Name) != false;
-        var isWell = isHere && server.Lsn is { } written && flushed!.Value.BytesBehind(written) <= config.Synchronous.MaxLag;
-        track.WasHere |= isHere;
-        track.GoneSince = isHere ? null : track.GoneSince ?? (flushed is not null && stalled ? track.MovedAt : now);
-        track.WellSince = isWell ? track.WellSince ?? now : null;
+        var isAvailable = flushed is not null && !stalled && isHealthy(node.Name) != false;
+        var isCaughtUp = isAvailable && server.Lsn is { } written && flushed!.Value.BytesBehind(written) <= config.Synchronous.MaxLag;
+        track.WasAvailable |= isAvailable;
+        track.AbsentSince = isAvailable ? null : track.AbsentSince ?? (flushed is not null && stalled ? track.MovedAt : now);
+        track.CaughtUpSince = isCaughtUp ? track.CaughtUpSince ?? now : null;
         return new SynchronousStandby(
-            node.Name, node.FailureDomain, node.Weight, !node.NoFailover, Since(track.WellSince), Since(track.GoneSince), Absence(track))
+            node.Name, node.FailureDomain, node.Weight, !node.NoFailover, Since(track.CaughtUpSince), Since(track.AbsentSince),
+            Absence(track))
         {
             IsSuspended = isSuspended(node.Name),
             IsVoter = isVoter(node.Name),
@@ -55,12 +56,12 @@ internal sealed class StandbyWatch(
     }
 
     /// <summary>
-    /// A new leader's standbys need a while to find it. A leader that is cut off keeps its standbys until the observers have replaced it:
-    /// once it has acknowledged a commit alone, no standby can be elected.
+    /// A new leader's standbys need time to connect. An isolated leader keeps its standbys listed until the observers have replaced it,
+    /// because no standby can be elected after it has acknowledged a commit alone.
     /// </summary>
     private TimeSpan Absence(Track track) =>
-        track.GoneSince is not null && isCutOff() ? config.Health.FailoverTimeout * 2
-        : track.WasHere ? config.Agent.ProbeInterval * 2
+        track.AbsentSince is not null && isCutOff() ? config.Health.FailoverTimeout * 2
+        : track.WasAvailable ? config.Agent.ProbeInterval * 2
         : config.Failover.FollowTimeout / 3;
 
     private sealed class Track
@@ -69,10 +70,10 @@ internal sealed class StandbyWatch(
 
         public long? MovedAt { get; set; }
 
-        public long? WellSince { get; set; }
+        public long? CaughtUpSince { get; set; }
 
-        public long? GoneSince { get; set; }
+        public long? AbsentSince { get; set; }
 
-        public bool WasHere { get; set; }
+        public bool WasAvailable { get; set; }
     }
 }

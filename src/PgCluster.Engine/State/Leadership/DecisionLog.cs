@@ -2,17 +2,17 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>The compare-and-put on the operation's decision: whoever comes first decides, everybody else learns what was decided.</summary>
+/// <summary>Writes an operation's decision by compare-and-swap. The first writer decides, and later ones get its decision.</summary>
 internal static class DecisionLog
 {
     /// <summary>
-    /// Decides operation <paramref name="id"/> unless that was done, and returns the decision that stands. Reads before it writes, so an
-    /// answer that was lost on the way is found again by asking once more.
+    /// Decides operation <paramref name="id"/> unless it is already decided, and returns the stored decision. It reads before it writes, so
+    /// a retry after a lost response returns the same result.
     /// </summary>
     /// <param name="id">The operation.</param>
-    /// <param name="state">The decision wanted.</param>
-    /// <param name="timeline">Timeline to record; 0 to keep the one there.</param>
-    /// <param name="conditions">What must hold besides, for example that the lock is still the caller's.</param>
+    /// <param name="state">The requested decision.</param>
+    /// <param name="timeline">The timeline to record.</param>
+    /// <param name="conditions">Further conditions, for example that the caller still holds the cluster lock.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PlanStale"/> when another operation has begun since; <see cref="Reason.LockLost"/> when a condition did not hold.
     /// </exception>
@@ -25,7 +25,7 @@ internal static class DecisionLog
             var entry = await store.GetAsync(StoreKeys.Operation, cancellationToken);
             if (EngineJson.ReadOrRefuse(entry, EngineJson.Default.OperationDecision) is not { } current || current.Id != id)
             {
-                throw new PgClusterException(Reason.PlanStale, $"operation {id} is no longer the cluster's current one");
+                throw new PgClusterException(Reason.PlanStale, $"operation {id} is no longer the cluster's current operation");
             }
 
             if (current.State != DecisionState.Running)
@@ -47,16 +47,16 @@ internal static class DecisionLog
             if (now?.ModRevision == entry.ModRevision)
             {
                 throw new PgClusterException(
-                    Reason.LockLost, $"operation {id} may not be decided by this caller any more: the lock is not its own");
+                    Reason.LockLost, $"cannot record the decision of operation {id}, because its client no longer holds the cluster lock");
             }
         }
     }
 }
 
-/// <summary>How far the cluster's current operation has been decided.</summary>
+/// <summary>The decision on the cluster's current operation.</summary>
 internal enum DecisionState
 {
-    /// <summary>Under way; the old primary may still come back.</summary>
+    /// <summary>In progress. The old primary may still be restarted.</summary>
     Running = 0,
 
     /// <summary>Decided for the target: the old primary must never start as a primary again.</summary>
@@ -67,25 +67,23 @@ internal enum DecisionState
 }
 
 /// <summary>
-/// The one record two agents decide by. It goes from Running to exactly one of the others by compare-and-put, so that the target's
-/// promotion and the old primary's return exclude each other even when the client that ran the operation is dead. It stays after the
-/// operation, and then says since which timeline who is the primary.
+/// The record that decides a failover. It changes from Running to exactly one other state by compare-and-swap. The promotion of the target
+/// and the restart of the old primary therefore exclude each other, even if the operation's client has died. After the operation, the
+/// record shows which node is the primary and since which timeline.
 /// </summary>
 /// <param name="Id">The operation.</param>
 /// <param name="State">The decision.</param>
-/// <param name="From">The primary before; null when there was none.</param>
-/// <param name="Target">The node that takes over.</param>
-/// <param name="Timeline">The target's timeline since its promotion; 0 before.</param>
+/// <param name="From">The old primary; null when there was none.</param>
+/// <param name="Target">The node to promote.</param>
+/// <param name="Timeline">The target's timeline after its promotion; 0 before.</param>
 internal sealed record OperationDecision(string Id, DecisionState State, string? From, string Target, int Timeline = 0)
 {
-    /// <summary>
-    /// True when an operator forces a failover from a leader whose server does not answer: its agent is to kill that server.
-    /// </summary>
+    /// <summary>True for a forced failover from a leader whose server does not respond. The leader's agent must kill that server.</summary>
     public bool? Fences { get; init; }
 
-    /// <summary>As JSON, as it stands in the store.</summary>
+    /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationDecision);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static OperationDecision? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.OperationDecision);
 }

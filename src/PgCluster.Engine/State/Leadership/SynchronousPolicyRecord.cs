@@ -6,25 +6,24 @@ using System.Text.RegularExpressions;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// The synchronous policy the primary last ran under, kept in the store after the primary is gone: an acknowledged commit is on at least
-/// <paramref name="Count"/> of <paramref name="Standbys"/> (W), so any <c>N - Count + 1</c> of them (R) together have it: R + W > N.
+/// The primary's synchronous policy, which stays in etcd after the primary is lost. An acknowledged commit is on at least
+/// <paramref name="Count"/> (W) of the N <paramref name="Standbys"/>. Any R of them therefore include one that has it, if R + W > N.
 /// </summary>
-/// <param name="Primary">The primary that ran under it.</param>
+/// <param name="Primary">The primary that enforced the policy.</param>
 /// <param name="Timeline">Its timeline.</param>
-/// <param name="Count">How many standbys a commit waits for; 0 when it waits for none.</param>
-/// <param name="Standbys">The standbys named; <c>*</c> for any.</param>
+/// <param name="Count">The number of standbys that a commit waits for; 0 for none.</param>
+/// <param name="Standbys">The listed standbys; <c>*</c> for any.</param>
 /// <param name="Previous">
-/// The policy before, while commits that only it vouches for may still have to be found: it holds beside this one, until the standbys of
-/// this one have been seen to have everything up to the change. Null when there is none.
+/// The previous policy; null when there is none. It also applies until this policy's standbys are known to have all WAL up to the change.
 /// </param>
 /// <param name="EndsAt">
-/// Set by the promotion that ended this policy: every commit that was acknowledged under it, and kept, lies at or before this position.
+/// Set by the promotion that ended this policy. Every surviving commit of the policy is at or before this position.
 /// </param>
 internal sealed partial record SynchronousPolicyRecord(
     string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null,
     WalPosition? EndsAt = null)
 {
-    /// <summary>This policy and every one before it that still holds, the newest first.</summary>
+    /// <summary>This policy and every earlier one that still applies, the newest first.</summary>
     [JsonIgnore]
     public IEnumerable<SynchronousPolicyRecord> InForce
     {
@@ -38,7 +37,7 @@ internal sealed partial record SynchronousPolicyRecord(
     }
 
     /// <summary>
-    /// The standbys that can acknowledge a commit: <c>*</c> stands for every node, names compare without regard to case as in
+    /// The standbys that can acknowledge a commit: <c>*</c> means every node, names compare without regard to case as in
     /// PostgreSQL, and the primary's own name does not count.
     /// </summary>
     /// <param name="nodes">The names of the cluster's nodes.</param>
@@ -52,17 +51,17 @@ internal sealed partial record SynchronousPolicyRecord(
     /// <summary>This policy and those before it, after a promotion at <paramref name="fork"/>.</summary>
     public SynchronousPolicyRecord EndedAt(WalPosition fork) => this with { EndsAt = fork, Previous = Previous?.EndedAt(fork) };
 
-    /// <summary>True when a commit waits for the same standbys under both, whatever came before either.</summary>
+    /// <summary>True when both have the same primary, timeline, count and standbys. Earlier policies are ignored.</summary>
     public bool IsSameAs(SynchronousPolicyRecord? other) =>
         other is not null && Timeline == other.Timeline && AsksTheSameAs(other);
 
-    /// <summary>The same on any timeline.</summary>
+    /// <summary>Like <see cref="IsSameAs"/>, but ignores the timeline.</summary>
     public bool AsksTheSameAs(SynchronousPolicyRecord other) =>
         (Primary, Count) == (other.Primary, other.Count) && Standbys.SequenceEqual(other.Standbys, StringComparer.Ordinal);
 
     /// <summary>
-    /// This policy before those that are on record. What asks the same of an election holds once, whatever its timeline: a leadership that
-    /// moves faster than the standbys are seen to arrive goes round among a few lists, and the record does not grow with each move.
+    /// Prepends this policy to the recorded ones. Policies that differ only in their timeline are kept once. Otherwise the record would
+    /// grow without limit when the leader changes faster than the standbys catch up.
     /// </summary>
     public SynchronousPolicyRecord Before(SynchronousPolicyRecord? recorded)
     {
@@ -93,10 +92,10 @@ internal sealed partial record SynchronousPolicyRecord(
         return new SynchronousPolicyRecord(primary, timeline, count, names);
     }
 
-    /// <summary>As JSON, as it stands in the store.</summary>
+    /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.SynchronousPolicyRecord);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static SynchronousPolicyRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.SynchronousPolicyRecord);
 
     [GeneratedRegex(@"^\s*(?:(?:FIRST|ANY)\s+)?(?<count>\d+)\s*\((?<list>.*)\)\s*$", RegexOptions.IgnoreCase | RegexOptions.Singleline)]

@@ -9,7 +9,7 @@ internal sealed record WalPosition(int Timeline, Lsn Lsn)
     public static IComparer<WalPosition> Order { get; } =
         Comparer<WalPosition>.Create((x, y) => (x.Timeline, x.Lsn).CompareTo((y.Timeline, y.Lsn)));
 
-    /// <summary>Where a server's WAL ends, as far as its status says.</summary>
+    /// <summary>The end of a server's WAL, according to its status.</summary>
     public static WalPosition Of(PostgresStatus server) => new(server.Timeline, server.Lsn ?? Lsn.Zero);
 
     public bool IsAheadOf(WalPosition other) => Order.Compare(this, other) > 0;

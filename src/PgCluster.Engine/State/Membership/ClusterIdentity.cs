@@ -17,9 +17,9 @@ internal sealed record ClusterIdentity(string SystemIdentifier, string Name, Dat
     /// <summary>True when that system identifier is known and not this cluster's.</summary>
     public bool IsForeign(string? systemIdentifier) => systemIdentifier is not null && systemIdentifier != SystemIdentifier;
 
-    /// <summary>As JSON, as it stands in the store.</summary>
+    /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.ClusterIdentity);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static ClusterIdentity? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.ClusterIdentity);
 }

@@ -45,7 +45,7 @@ internal sealed record MemberRecord
     /// <summary>Who wrote this: user@host.</summary>
     public string? By { get; init; }
 
-    /// <summary>As JSON, as it stands in the store.</summary>
+    /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.MemberRecord);
 
     /// <summary>As JSON that replaces <paramref name="stored"/>, with the settings in it that only a newer version knows.</summary>
@@ -62,6 +62,6 @@ internal sealed record MemberRecord
         return json.ToJsonString();
     }
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static MemberRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.MemberRecord);
 }

@@ -57,10 +57,10 @@ internal static class MemberRule
     internal static string? MistakeIn(string name, MemberRecord record) =>
         Check("name", ConfigKinds.Name, name)
         ?? Check("host", ConfigKinds.Host, record.Host)
-        ?? (record.Port is { } port && !HostPort.IsPort(port) ? "its port is no TCP port" : null)
+        ?? (record.Port is { } port && !HostPort.IsPort(port) ? "its port is not a valid TCP port" : null)
         ?? Check("agent", ConfigKinds.Address, record.Agent)
         ?? Check("http", ConfigKinds.Address, record.Http)
-        ?? (record.DataDirectory?.StartsWith('/') == false ? "its data_directory is no full path" : null)
+        ?? (record.DataDirectory?.StartsWith('/') == false ? "its data_directory is not an absolute path" : null)
         ?? Check("data_directory", ConfigKinds.Text, record.DataDirectory)
         ?? Check("log_file", ConfigKinds.Text, record.LogFile)
         ?? Check("failure_domain", ConfigKinds.Text, record.FailureDomain?.Trim());

@@ -12,7 +12,7 @@ internal static class DurabilityGap
     public const string FsyncOff = "fsync = off";
 
     /// <summary>Stands for the role and database settings beyond those that are listed.</summary>
-    public const string MoreCommitSettings = Commit + " is below on for further roles or databases";
+    public const string MoreCommitSettings = Commit + " is weaker than 'on' for further roles or databases";
 
     private const string Commit = "synchronous_commit";
 
@@ -41,6 +41,6 @@ internal static class DurabilityGap
         gap == FsyncOff ? "set fsync = on, reload, and run sync on the host"
         : gap.StartsWith(Commit, StringComparison.Ordinal)
             ? "set synchronous_commit to on or remote_apply, or RESET it for the role or database; "
-                + "use SET LOCAL in transactions that may be lost"
+                + "use SET LOCAL only in transactions whose loss is acceptable"
         : "find the connection in pg_stat_replication and give it an application_name that synchronous_standby_names does not match";
 }

@@ -47,10 +47,10 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     [JsonIgnore]
     public IManagerReport? Manager => Pacemaker;
 
-    /// <summary>As JSON, as it stands in the store.</summary>
+    /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.NodeReport);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static NodeReport? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.NodeReport);
 }
 

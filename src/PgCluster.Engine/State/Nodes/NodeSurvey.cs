@@ -54,7 +54,7 @@ internal sealed record NodeSurvey
     /// <summary>As JSON, as it goes over the wire.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.NodeSurvey);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static NodeSurvey? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.NodeSurvey);
 }
 

@@ -10,7 +10,7 @@ internal sealed record RejoinSituation(RejoinNode Node, RejoinUpstream Upstream)
     /// <summary>As JSON, as an agent answers.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RejoinSituation);
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
     public static RejoinSituation? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.RejoinSituation);
 }
 

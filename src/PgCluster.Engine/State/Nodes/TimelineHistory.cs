@@ -28,7 +28,7 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
                 && int.TryParse(fields[0], NumberStyles.None, CultureInfo.InvariantCulture, out var parent)
                 && Lsn.TryParse(fields[1], out var lsn)
                     ? new TimelineSwitch(parent, lsn)
-                    : throw new FormatException($"'{line}' is not a line of a timeline's history."));
+                    : throw new FormatException($"invalid line in a timeline history file: '{line}'"));
         }
 
         return new TimelineHistory(timeline, switches);

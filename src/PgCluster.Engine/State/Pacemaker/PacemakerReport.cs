@@ -51,7 +51,7 @@ internal sealed record PacemakerReport : IManagerReport
     public (bool Exists, string Evidence)? FindSuccessor() =>
         Error is null && !InMaintenance ? (Synchronous is not null, $"Pacemaker would promote {Synchronous ?? "no standby"}") : null;
 
-    public string Describe(string node) => $"Pacemaker: {Error ?? Of(node)?.Evidence ?? "does not have this node"}";
+    public string Describe(string node) => $"Pacemaker: {Error ?? Of(node)?.Evidence ?? "this node is not in its configuration"}";
 }
 
 /// <summary>A node in a <see cref="PacemakerReport"/>.</summary>

@@ -3,17 +3,15 @@ using System.Runtime.CompilerServices;
 namespace PgCluster.Engine.State;
 
 /// <summary>A key's value at a revision.</summary>
-/// <param name="Value">Its value; null when the key is absent. An empty value is a value.</param>
-/// <param name="Revision">The revision that made it so, or, of an absent key, at which it was not there.</param>
+/// <param name="Value">The value, which may be empty; null when the key is absent.</param>
+/// <param name="Revision">The revision of the last change. For an absent key, a revision at which it was absent.</param>
 /// <param name="Generation">See <see cref="State.IClusterStore.Generation"/>.</param>
 internal sealed record KeyedValue(string Key, string? Value, long Revision, int Generation = 0);
 
-/// <summary>Filters over a sequence of keyed values; each remembers what it let through, key by key.</summary>
+/// <summary>Filters for a sequence of keyed values. Each filter remembers the last value that it passed for each key.</summary>
 internal static class KeyedValueOperators
 {
-    /// <summary>
-    /// Drops what is not newer than the last one of its key: a poll that was overtaken by the watch, or the other way round.
-    /// </summary>
+    /// <summary>Drops values that are not newer than the last one of their key. A poll and the watch can overtake each other.</summary>
     public static async IAsyncEnumerable<KeyedValue> WithRisingRevisions(
         this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -29,8 +27,8 @@ internal static class KeyedValueOperators
     }
 
     /// <summary>
-    /// What the two keys say together, from when both are known: a proxy that knew only the primary would lead clients back to a database
-    /// they left. Under a redirect in force a new primary changes nothing, and nothing is passed on.
+    /// Combines both keys into the pooler's target, once both are known. A proxy that knew only the primary would point clients back to a
+    /// database that they were moved from. Under an active redirect, a new primary that changes nothing is not passed on.
     /// </summary>
     /// <param name="source">The values of the primary's key and of the redirect.</param>
     /// <param name="primaryKey">The primary's key.</param>
@@ -58,7 +56,7 @@ internal static class KeyedValueOperators
         }
     }
 
-    /// <summary>Of several absences in a row, passes the first: each poll sees the same one at a later revision.</summary>
+    /// <summary>Passes only the first of consecutive absences, because each poll reports the same absence at a later revision.</summary>
     internal static async IAsyncEnumerable<KeyedValue> WithOneAbsence(
         this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {

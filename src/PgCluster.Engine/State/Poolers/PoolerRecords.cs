@@ -1,21 +1,21 @@
 namespace PgCluster.Engine.State;
 
 /// <summary>A row of SHOW DATABASES.</summary>
-/// <param name="Name">What clients ask for.</param>
-/// <param name="Host">Where it leads; null for the console's own.</param>
-/// <param name="Port">TCP port it leads to.</param>
+/// <param name="Name">The database name that clients connect to.</param>
+/// <param name="Host">The server's host; null for the admin console.</param>
+/// <param name="Port">The server's TCP port.</param>
 /// <param name="Database">The database on the server.</param>
 /// <param name="PoolMode">session, transaction or statement; null for the pooler's default.</param>
-/// <param name="CurrentConnections">Server connections open.</param>
-/// <param name="Paused">True under a pause of this database.</param>
+/// <param name="CurrentConnections">The number of open server connections.</param>
+/// <param name="Paused">True when this database is paused.</param>
 /// <param name="Disabled">True when new connections are refused.</param>
 internal sealed record PoolerDatabase(
     string Name, string? Host, int Port, string Database, string? PoolMode, int CurrentConnections, bool Paused, bool Disabled)
 {
-    /// <summary>The name of the console's own database: fixed in PgBouncer.</summary>
+    /// <summary>The name of the admin console's database, which is fixed in PgBouncer.</summary>
     public const string ConsoleName = "pgbouncer";
 
-    /// <summary>True for the console's own, which leads nowhere and can be neither paused nor disabled.</summary>
+    /// <summary>True for the admin console, which points to no server and cannot be paused or disabled.</summary>
     public bool IsConsole => Name == ConsoleName;
 }
 
@@ -24,12 +24,12 @@ internal sealed record PoolerDatabase(
 /// <param name="Address">IP address of the server; "unix" for a socket.</param>
 /// <param name="Port">Its port.</param>
 /// <param name="InUse">
-/// True while clients wait for it: one is linked to it, or it is being connected to, of which there is only one at a time.
+/// True while clients depend on it: a client is linked to it, or it is being opened. PgBouncer opens one at a time.
 /// </param>
-/// <param name="Client">The client that it works for, as the pooler calls it; empty for none.</param>
+/// <param name="Client">PgBouncer's id of the linked client; empty for none.</param>
 internal sealed record PoolerServer(string Database, string Address, int Port, bool InUse, string Client = "");
 
-/// <summary>What a pooler is doing, as counts, and how it is set up.</summary>
+/// <summary>A pooler's connection counts and configuration.</summary>
 /// <param name="ClientsActive">Clients linked to a server connection or idle.</param>
 /// <param name="ClientsWaiting">Clients that wait for a server connection.</param>
 /// <param name="ServersActive">Server connections linked to a client.</param>
@@ -37,39 +37,37 @@ internal sealed record PoolerServer(string Database, string Address, int Port, b
 /// <param name="Version">PgBouncer's version, for example 1.18.0.</param>
 internal sealed record PoolerCounts(int ClientsActive, int ClientsWaiting, int ServersActive, string DefaultPoolMode, string Version)
 {
-    /// <summary>What SHOW CONFIG says besides.</summary>
+    /// <summary>Further settings from SHOW CONFIG.</summary>
     public PoolerSettings? Settings { get; init; }
 
-    /// <summary>The pool modes in force for the clients there are: a user's own comes before that of the database.</summary>
+    /// <summary>The effective pool modes of the current clients. A user's pool_mode overrides the database's.</summary>
     public IReadOnlyList<string> PoolModes { get; init; } = [];
 }
 
 /// <summary>
-/// A PgBouncer as a new connection to its console finds it: what is asked over an old one may be true for that one alone.
+/// PgBouncer's state, read through a new admin console connection. An old connection may show a state that applies only to itself.
 /// </summary>
 /// <param name="Databases">SHOW DATABASES.</param>
 /// <param name="Counts">SHOW POOLS and SHOW CONFIG.</param>
 internal sealed record PoolerSight(IReadOnlyList<PoolerDatabase> Databases, PoolerCounts Counts)
 {
-    /// <summary>One that ends and does not say more.</summary>
+    /// <summary>The state of a PgBouncer that is shutting down and reports nothing else.</summary>
     public static readonly PoolerSight Ending = new([], new PoolerCounts(0, 0, 0, "", "")) { IsEnding = true };
 
     /// <summary>
-    /// True when everything is paused by one PAUSE without a name, which SHOW DATABASES does not show. PgBouncer before 1.19 does not tell.
+    /// True after a PAUSE of all databases, which SHOW DATABASES does not show. PgBouncer before 1.19 does not report it.
     /// </summary>
     public bool IsPaused { get; init; }
 
-    /// <summary>True when it shuts down and only waits for its last clients: what is paused then cannot be resumed any more.</summary>
+    /// <summary>True when PgBouncer is shutting down and waits for its last clients. A pause can then no longer be resumed.</summary>
     public bool IsEnding { get; init; }
 
-    /// <summary>
-    /// True when other processes may have the same port (so_reuseport), and what is said here reaches whichever the system chooses.
-    /// </summary>
+    /// <summary>True when other processes may share the port (so_reuseport), so that a command may reach any one of them.</summary>
     public bool SharesPort { get; init; }
 
-    /// <summary>How many connections to the server it may open.</summary>
+    /// <summary>The maximum number of server connections.</summary>
     public int MostServers { get; init; }
 
-    /// <summary>The databases from which a client replicates, which keeps its connection to the server through every pause.</summary>
+    /// <summary>The databases with a replication client, which keeps its server connection during a pause.</summary>
     public IReadOnlyList<string> Replicating { get; init; } = [];
 }

@@ -2,15 +2,15 @@ using System.Globalization;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>Where a pooler is to lead.</summary>
+/// <summary>The server and database that a pooler must point to.</summary>
 /// <param name="Database">The server's database for the template; null for the configured one.</param>
-/// <param name="InsteadOf">A database of the server that it must not lead to any more; null for none.</param>
+/// <param name="InsteadOf">A database on that server that the pooler must no longer point to; null for none.</param>
 internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = null, string? InsteadOf = null)
 {
-    /// <summary>host:port, with the database where it is not the configured one.</summary>
+    /// <summary>host:port, followed by the database if it is not the configured one.</summary>
     public override string ToString() => Address.ToHostAndPort() + (Database is null ? "" : "/" + Database);
 
-    /// <summary>What a pooler says that does not lead there, joined by commas; empty when it leads there.</summary>
+    /// <summary>The pooler's databases that do not point to this target, joined by commas; empty when all do.</summary>
     public string StraysAmong(IReadOnlyList<PoolerDatabase> databases) => string.Join(
         ", ",
         databases
@@ -22,16 +22,16 @@ internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = n
                 string.Create(CultureInfo.InvariantCulture, $"{database.Name} at {database.Host}:{database.Port}/{database.Database}")));
 }
 
-/// <summary>What the store says about where poolers are to lead.</summary>
-/// <param name="Revision">The store's revision as of which it says so.</param>
-/// <param name="Target">Where to; null when it cannot be told, and then the pooler keeps what it leads to.</param>
-/// <param name="Announced">The redirect that is announced and not in force; null when none is.</param>
-/// <param name="Problem">Why there is no target; null when there is one.</param>
+/// <summary>The poolers' target according to etcd.</summary>
+/// <param name="Revision">The etcd revision at which it was read.</param>
+/// <param name="Target">The target; null when it is unknown. The pooler then keeps its current target.</param>
+/// <param name="Announced">The pending redirect; null when there is none.</param>
+/// <param name="Problem">The reason why there is no target; null when there is one.</param>
 internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirect? Announced = null, string? Problem = null)
 {
     /// <summary>
-    /// The active redirect, else the primary. A redirect that cannot be read is not taken for none: clients would go back to a database
-    /// they left.
+    /// The active redirect, otherwise the primary. An unreadable redirect is not treated as absent, because clients would return to a
+    /// database that they were moved from.
     /// </summary>
     public static WantedTarget Decide(KeyedValue primary, KeyedValue redirect)
     {
@@ -41,7 +41,7 @@ internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirec
         {
             return new WantedTarget(
                 revision, null, null,
-                string.Create(CultureInfo.InvariantCulture, $"revision {redirect.Revision} has a redirect that cannot be read"));
+                string.Create(CultureInfo.InvariantCulture, $"the redirect in etcd cannot be parsed (revision {redirect.Revision})"));
         }
 
         var announced = read is { State: RedirectState.Pending } ? read : null;
@@ -55,6 +55,7 @@ internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirec
                 revision, read?.InForce is { } moved ? moved.Target with { Address = address } : new PoolerTarget(address), announced)
             : new WantedTarget(revision, null, announced, string.Create(
                 CultureInfo.InvariantCulture,
-                $"revision {primary.Revision} publishes no primary: {(primary.Value is null ? "absent" : $"'{primary.Value}'")}"));
+                $"etcd has no valid primary address at revision {primary.Revision}: "
+                    + $"the key is {(primary.Value is null ? "absent" : $"'{primary.Value}'")}"));
     }
 }

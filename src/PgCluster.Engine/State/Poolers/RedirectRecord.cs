@@ -1,10 +1,10 @@
 namespace PgCluster.Engine.State;
 
-/// <summary>The compare-and-puts on the redirect; whoever comes second finds done what it wanted.</summary>
+/// <summary>Changes the redirect by compare-and-swap. Each change is idempotent, so a client and an agent may both attempt it.</summary>
 internal static class RedirectRecord
 {
-    /// <summary>Puts a redirect into force, announced or not.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> when another run's redirect stands there.</exception>
+    /// <summary>Activates a redirect, whether or not it was announced.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> when etcd has the redirect of another move.</exception>
     public static async Task<long> ActivateAsync(IClusterStore store, Redirect redirect, CancellationToken cancellationToken)
     {
         var active = (redirect with { State = RedirectState.Active }).ToJson();
@@ -20,7 +20,8 @@ internal static class RedirectRecord
             {
                 throw new PgClusterException(
                     Reason.PlanStale,
-                    $"another switchover has announced where clients go: {StoreKeys.Redirect} is not run {redirect.RunId}'s");
+                    $"another database move has redirected the poolers: the etcd key {StoreKeys.Redirect} does not belong to run "
+                        + $"{redirect.RunId}");
             }
 
             await store.CommitAsync([Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, active)], cancellationToken);
@@ -28,8 +29,7 @@ internal static class RedirectRecord
     }
 
     /// <summary>
-    /// Takes a run's redirect away while it is in that state, and puts back the one before it. False when it was gone, or was not that any
-    /// more.
+    /// Removes a move's redirect if it is in that state, and restores the previous one. False when it is absent or has changed.
     /// </summary>
     public static async Task<bool> RemoveAsync(IClusterStore store, Guid runId, RedirectState state, CancellationToken cancellationToken)
     {
@@ -52,6 +52,6 @@ internal static class RedirectRecord
         }
     }
 
-    /// <summary>That the redirect is still as it was read.</summary>
+    /// <summary>The condition that the redirect has not changed since it was read.</summary>
     public static StoreCondition Unchanged(StoreEntry? entry) => StoreCondition.Unchanged(StoreKeys.Redirect, entry);
 }

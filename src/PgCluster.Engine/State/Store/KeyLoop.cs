@@ -49,7 +49,7 @@ internal sealed class KeyLoop(
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.StoreUnavailable, $"{key} could not be read within {ReadTimeout}", e);
+            throw new PgClusterException(Reason.StoreUnavailable, $"could not read the etcd key {key} within {ReadTimeout}", e);
         }
     }
 
@@ -70,6 +70,6 @@ internal sealed class KeyLoop(
         }
 
         cancellationToken.ThrowIfCancellationRequested();
-        throw new PgClusterException(Reason.StoreUnavailable, $"the watch of {key} has ended");
+        throw new PgClusterException(Reason.StoreUnavailable, $"the watch on the etcd key {key} was closed");
     }
 }

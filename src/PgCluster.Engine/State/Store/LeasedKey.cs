@@ -64,6 +64,6 @@ internal sealed partial class LeasedKey(
         }
     }
 
-    [LoggerMessage(9301, LogLevel.Warning, "{Key} could not be written: {Error}")]
+    [LoggerMessage(9301, LogLevel.Warning, "Could not write the etcd key {Key}: {Error}")]
     private partial void LogFailed(string key, string error);
 }
