@@ -8,38 +8,39 @@ using PgCluster.Handoff.Linux;
 namespace PgCluster.Handoff;
 
 /// <summary>
-/// The listeners, connections and files that go from process to process, each under an id. Asking for one gives what the process before had
-/// under that id, or makes it where there was none. Whoever asks gets a copy of their own: closing it leaves the store's.
+/// The listeners, connections and files that pass from one process to its successor, each under an id. A request for an id returns the
+/// inherited descriptor, or creates one if none was inherited. The caller gets a duplicate, and closing it leaves the store's copy open.
 /// </summary>
 /// <remarks>
-/// Use asynchronous accepts only, and dispose a listener when the last of them has ended: .NET disconnects a socket that is disposed while
-/// a call is in it, and that ends the listener of all processes.
+/// Accept connections asynchronously only, and dispose a listener after the last accept has returned. .NET shuts down a socket that is
+/// disposed during a call, which stops the listener in all processes.
 /// </remarks>
 public sealed class DescriptorStore
 {
     /// <summary>
-    /// Connections that may wait at a listener unless said otherwise: those of seconds in which nobody accepts. The kernel allows no more
-    /// than <c>net.core.somaxconn</c>.
+    /// The default length of a listener's queue. It covers a few seconds in which no process accepts connections. The kernel limits it to
+    /// <c>net.core.somaxconn</c>.
     /// </summary>
     public const int DefaultBacklog = 4096;
 
     internal DescriptorStore(DescriptorTable table) => Table = table;
 
-    /// <summary>What is registered, in the order of its ids.</summary>
+    /// <summary>The registered descriptors, ordered by id.</summary>
     public IReadOnlyList<DescriptorInfo> Items => [.. Table.Entries.Select(entry => entry.Info)];
 
     internal DescriptorTable Table { get; }
 
     /// <summary>
-    /// The listener under an id: the inherited one, wherever it listens, or a new one. A Unix socket's path stays when its listener is
-    /// closed; a path that a dead process left behind is replaced.
+    /// Returns the inherited listener with this id, whatever its address, or creates one. The path of a Unix socket is not deleted when its
+    /// listener is closed. A stale path of a process that has exited is replaced.
     /// </summary>
-    /// <param name="id">What it is called; different addresses need different ids.</param>
-    /// <param name="endPoint">Where a new one listens: an IP address or a Unix socket's path.</param>
-    /// <param name="backlog">Connections that may wait to be accepted.</param>
-    /// <returns>A listening socket of the caller's own.</returns>
+    /// <param name="id">The descriptor's id. Use a different id for each address.</param>
+    /// <param name="endPoint">The address of a new listener: an IP endpoint or the path of a Unix socket.</param>
+    /// <param name="backlog">The number of connections that can wait to be accepted.</param>
+    /// <returns>A listening socket, which the caller owns.</returns>
     /// <exception cref="HandoffException">
-    /// UpgradeInProgress, UpgradeCompleted, Stopped: no new one can be had now. WrongKind. System: it cannot listen there.
+    /// UpgradeInProgress, UpgradeCompleted, Stopped: descriptors cannot be added in this state. WrongKind: the id is not a listener's.
+    /// System: the address cannot be bound.
     /// </exception>
     public Socket Listen(string id, EndPoint endPoint, int backlog = DefaultBacklog)
     {
@@ -50,36 +51,40 @@ public sealed class DescriptorStore
     }
 
     /// <summary>
-    /// The same with a listener made by the caller. .NET deletes the path of a Unix socket that it has bound itself: use the other form for
-    /// these.
+    /// Returns the inherited listener with this id, or creates one with a callback. For Unix sockets use the other overload, because .NET
+    /// deletes the path of a socket that it has bound.
     /// </summary>
-    /// <param name="id">What it is called.</param>
-    /// <param name="create">Makes a socket that listens. It has to be quick: a successor that asks meanwhile has to wait.</param>
+    /// <param name="id">The descriptor's id.</param>
+    /// <param name="create">Creates a listening socket. It must return quickly, because it blocks a handoff.</param>
     /// <inheritdoc cref="Listen(string, EndPoint, int)"/>
     public Socket Listen(string id, Func<Socket> create) => GetOrAdd(id, DescriptorKind.Listener, create);
 
-    /// <summary>The listener under an id, as a socket of the caller's own; null when there is none.</summary>
-    /// <param name="id">What it is called.</param>
-    /// <exception cref="HandoffException">WrongKind.</exception>
+    /// <summary>Returns the listener with this id as a socket that the caller owns; null if there is none.</summary>
+    /// <param name="id">The descriptor's id.</param>
+    /// <exception cref="HandoffException">WrongKind: the id is not a listener's.</exception>
     public Socket? FindListener(string id) => Table.Get(id, DescriptorKind.Listener, ToSocket);
 
-    /// <summary>The connection under an id: the inherited one, or a new one.</summary>
-    /// <param name="id">What it is called.</param>
-    /// <param name="connect">Makes a connected socket. It has to be quick: a successor that asks meanwhile has to wait.</param>
-    /// <returns>A connected socket of the caller's own.</returns>
-    /// <exception cref="HandoffException">UpgradeInProgress, UpgradeCompleted, Stopped: no new one can be had now. WrongKind.</exception>
+    /// <summary>Returns the inherited connection with this id, or creates one.</summary>
+    /// <param name="id">The descriptor's id.</param>
+    /// <param name="connect">Creates a connected socket. It must return quickly, because it blocks a handoff.</param>
+    /// <returns>A connected socket, which the caller owns.</returns>
+    /// <exception cref="HandoffException">
+    /// UpgradeInProgress, UpgradeCompleted, Stopped: descriptors cannot be added in this state. WrongKind: the id is not a connection's.
+    /// </exception>
     public Socket Connect(string id, Func<Socket> connect) => GetOrAdd(id, DescriptorKind.Connection, connect);
 
-    /// <summary>The connection under an id, as a socket of the caller's own; null when there is none.</summary>
-    /// <param name="id">What it is called.</param>
-    /// <exception cref="HandoffException">WrongKind.</exception>
+    /// <summary>Returns the connection with this id as a socket that the caller owns; null if there is none.</summary>
+    /// <param name="id">The descriptor's id.</param>
+    /// <exception cref="HandoffException">WrongKind: the id is not a connection's.</exception>
     public Socket? FindConnection(string id) => Table.Get(id, DescriptorKind.Connection, ToSocket);
 
-    /// <summary>The file, pipe or device under an id: the inherited one, or a new one.</summary>
-    /// <param name="id">What it is called.</param>
-    /// <param name="open">Opens it. It has to be quick: a successor that asks meanwhile has to wait.</param>
-    /// <returns>A handle of the caller's own. It shares its position in the file with every other copy.</returns>
-    /// <exception cref="HandoffException">UpgradeInProgress, UpgradeCompleted, Stopped: no new one can be had now. WrongKind.</exception>
+    /// <summary>Returns the inherited file, pipe or device with this id, or opens it.</summary>
+    /// <param name="id">The descriptor's id.</param>
+    /// <param name="open">Opens the file. It must return quickly, because it blocks a handoff.</param>
+    /// <returns>A handle, which the caller owns. All duplicates share one file position.</returns>
+    /// <exception cref="HandoffException">
+    /// UpgradeInProgress, UpgradeCompleted, Stopped: descriptors cannot be added in this state. WrongKind: the id is not a file's.
+    /// </exception>
     public SafeFileHandle Open(string id, Func<SafeFileHandle> open)
     {
         ArgumentNullException.ThrowIfNull(open);
@@ -90,15 +95,15 @@ public sealed class DescriptorStore
         });
     }
 
-    /// <summary>The file, pipe or device under an id, as a handle of the caller's own; null when there is none.</summary>
-    /// <param name="id">What it is called.</param>
-    /// <exception cref="HandoffException">WrongKind.</exception>
+    /// <summary>Returns the file, pipe or device with this id as a handle that the caller owns; null if there is none.</summary>
+    /// <param name="id">The descriptor's id.</param>
+    /// <exception cref="HandoffException">WrongKind: the id is not a file's.</exception>
     public SafeFileHandle? FindFile(string id) => Table.Get(id, DescriptorKind.File, ToFile);
 
-    /// <summary>Forgets an id and closes the store's copy; those that were handed out stay.</summary>
-    /// <param name="id">What it is called.</param>
-    /// <param name="deletePath">True to delete the path that a Unix listener listens on.</param>
-    /// <exception cref="HandoffException">NotFound. UpgradeInProgress: not while a successor takes over.</exception>
+    /// <summary>Removes an id and closes the store's copy. Duplicates that callers own stay open.</summary>
+    /// <param name="id">The descriptor's id.</param>
+    /// <param name="deletePath">True to also delete the path of a Unix listener.</param>
+    /// <exception cref="HandoffException">NotFound: the id is unknown. UpgradeInProgress: a handoff is in progress.</exception>
     public void Remove(string id, bool deletePath = false)
     {
         ArgumentNullException.ThrowIfNull(id);
@@ -154,7 +159,7 @@ public sealed class DescriptorStore
         catch (SocketException e)
         {
             socket.Dispose();
-            throw new HandoffException(HandoffError.System, $"Cannot listen on {endPoint}: {e.Message}.", e);
+            throw new HandoffException(HandoffError.System, $"could not listen on {endPoint}: {e.Message}", e);
         }
     }
 
@@ -170,17 +175,17 @@ public sealed class DescriptorStore
     }
 }
 
-/// <summary>A descriptor as it is listed.</summary>
-/// <param name="Id">What it is registered under.</param>
-/// <param name="Kind">What it is.</param>
-/// <param name="Address">Where a listener listens or a connection leads to, for people to read; empty for a file.</param>
+/// <summary>Describes a registered descriptor.</summary>
+/// <param name="Id">The descriptor's id.</param>
+/// <param name="Kind">The kind of descriptor.</param>
+/// <param name="Address">For display: the local address of a listener, or the remote address of a connection. Empty for a file.</param>
 public sealed record DescriptorInfo(string Id, DescriptorKind Kind, string Address);
 
-/// <summary>What a descriptor is.</summary>
+/// <summary>The kind of a descriptor.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<DescriptorKind>))]
 public enum DescriptorKind
 {
-    /// <summary>A socket that listens.</summary>
+    /// <summary>A listening socket.</summary>
     [JsonStringEnumMemberName("listener")]
     Listener,
 

@@ -93,7 +93,7 @@ internal sealed class DescriptorTable : IDisposable
         {
             if (!_entries.TryGetValue(id, out var entry))
             {
-                throw new HandoffException(HandoffError.NotFound, $"Nothing is registered under '{id}'.");
+                throw new HandoffException(HandoffError.NotFound, $"no descriptor is registered as '{id}'");
             }
 
             if (_lock == StoreLock.InProgress)
@@ -143,7 +143,7 @@ internal sealed class DescriptorTable : IDisposable
         ArgumentException.ThrowIfNullOrEmpty(id);
         if (id.Length > LongestId)
         {
-            throw new ArgumentException($"An id of {id.Length} characters is too long: use at most {LongestId}.", nameof(id));
+            throw new ArgumentException($"the id has {id.Length} characters, but the maximum is {LongestId}", nameof(id));
         }
     }
 
@@ -154,11 +154,11 @@ internal sealed class DescriptorTable : IDisposable
             case StoreLock.InProgress:
                 throw new HandoffException(
                     HandoffError.UpgradeInProgress,
-                    $"'{id}' cannot be {what} while a successor takes over: try again when that has succeeded or failed.");
+                    $"descriptor '{id}' cannot be {what} during a handoff; try again when the handoff has finished");
             case StoreLock.Completed:
-                throw new HandoffException(HandoffError.UpgradeCompleted, $"'{id}' cannot be {what}: a successor has taken over.");
+                throw new HandoffException(HandoffError.UpgradeCompleted, $"descriptor '{id}' cannot be {what} after a handoff");
             case StoreLock.Stopped:
-                throw new HandoffException(HandoffError.Stopped, $"'{id}' cannot be {what}: this process takes no more part.");
+                throw new HandoffException(HandoffError.Stopped, $"descriptor '{id}' cannot be {what}: this process has stopped");
         }
     }
 
@@ -171,7 +171,7 @@ internal sealed class DescriptorTable : IDisposable
 
         if (entry.Info.Kind != kind)
         {
-            throw new HandoffException(HandoffError.WrongKind, $"What is registered under '{id}' is a {entry.Info.Kind}, not a {kind}.");
+            throw new HandoffException(HandoffError.WrongKind, $"descriptor '{id}' is a {entry.Info.Kind}, not a {kind}");
         }
 
         entry.IsUsed = true;

@@ -1,50 +1,50 @@
 namespace PgCluster.Handoff;
 
-/// <summary>The one exception of this library: an error that code can act on, and a message that a person can.</summary>
+/// <summary>An error of a handoff. Use <see cref="Error"/>, not the message, to decide how to react.</summary>
 public sealed class HandoffException : Exception
 {
-    /// <summary>Makes an error.</summary>
-    /// <param name="error">What code decides by.</param>
-    /// <param name="message">What is wrong and with what.</param>
-    /// <param name="inner">What caused it, if anything did.</param>
+    /// <summary>Creates the exception.</summary>
+    /// <param name="error">The error code.</param>
+    /// <param name="message">The description of the error.</param>
+    /// <param name="inner">The cause, if there is one.</param>
     public HandoffException(HandoffError error, string message, Exception? inner = null)
         : base(message, inner) => Error = error;
 
-    /// <summary>What code decides by.</summary>
+    /// <summary>The error code.</summary>
     public HandoffError Error { get; }
 
-    /// <summary>True when the same call may succeed a little later.</summary>
+    /// <summary>True if the same call may succeed when it is retried.</summary>
     public bool IsTransient => Error == HandoffError.UpgradeInProgress;
 }
 
-/// <summary>Why something of a handoff failed.</summary>
+/// <summary>The error codes of <see cref="HandoffException"/>.</summary>
 public enum HandoffError
 {
-    /// <summary>The coordination directory is not there, cannot be written to, or has something in it that does not belong there.</summary>
+    /// <summary>The coordination directory does not exist, is not writable, or contains an invalid file.</summary>
     DirectoryUnusable,
 
-    /// <summary>A living process takes part under the same id.</summary>
+    /// <summary>A running process has the same id.</summary>
     IdInUse,
 
-    /// <summary>The other process runs as another user, and not as root.</summary>
+    /// <summary>The other process runs neither as the same user nor as root.</summary>
     NotTrusted,
 
-    /// <summary>The two processes have no version of the protocol in common, or one of them broke it.</summary>
+    /// <summary>The two processes have no protocol version in common, or one of them violated the protocol.</summary>
     Protocol,
 
-    /// <summary>The owner did not give its descriptors away.</summary>
+    /// <summary>The owner refused the handoff.</summary>
     Refused,
 
-    /// <summary>The successor cannot go on from what the owner knows, or the owner could not say it.</summary>
+    /// <summary>The successor rejected the application state, or the owner could not provide it.</summary>
     StateRefused,
 
-    /// <summary>The owner died, was stopped, or gave up waiting before it had stepped down.</summary>
+    /// <summary>The owner exited, was stopped or timed out before it stepped down.</summary>
     OwnerLost,
 
-    /// <summary>The call makes no sense in this state of the process.</summary>
+    /// <summary>The call is not valid in the current <see cref="HandoffState"/>.</summary>
     InvalidState,
 
-    /// <summary>A successor takes over at this moment. It passes: either it succeeds, or the call can be made again.</summary>
+    /// <summary>A handoff is in progress. If it fails, the call can be retried.</summary>
     UpgradeInProgress,
 
     /// <summary>A successor has taken over.</summary>
@@ -53,12 +53,12 @@ public enum HandoffError
     /// <summary>The process was stopped.</summary>
     Stopped,
 
-    /// <summary>Nothing is registered under the id.</summary>
+    /// <summary>No descriptor has this id.</summary>
     NotFound,
 
-    /// <summary>What is registered under the id is of another kind.</summary>
+    /// <summary>The descriptor with this id is of another kind.</summary>
     WrongKind,
 
-    /// <summary>The operating system did not do what was asked of it; the inner exception says why.</summary>
+    /// <summary>A system call failed. The message gives the cause.</summary>
     System,
 }

@@ -4,37 +4,37 @@ using PgCluster.Handoff.Protocol;
 
 namespace PgCluster.Handoff;
 
-/// <summary>How a process takes part in handoffs.</summary>
+/// <summary>The options of a <see cref="ProcessHandoff"/>.</summary>
 public sealed record HandoffOptions
 {
     /// <summary>
-    /// The coordination directory, such as <c>/run/mydaemon/handoff</c>: on this host, there already, writable, and the same for all
-    /// processes that follow one another. It should be writable by their user only.
+    /// The coordination directory, such as <c>/run/mydaemon/handoff</c>. It must exist on a local file system, and all processes of the
+    /// daemon must use the same one. Only their user should be able to write to it.
     /// </summary>
     public required string Directory { get; init; }
 
     /// <summary>
-    /// Name of this process among those: letters, digits, dot, dash and underscore. A living process's id must not be used again, such as
-    /// that of the one that is to be followed; that of a dead one may.
+    /// The id of this process: up to 64 letters, digits, dots, dashes and underscores. It must differ from the id of every running process,
+    /// including the predecessor. The id of a process that has exited can be reused.
     /// </summary>
     public required string Id { get; init; }
 
-    /// <summary>How long an owner waits for a successor, from its request until it is ready; one minute unless set.</summary>
+    /// <summary>How long the owner waits between a successor's request and its readiness. The default is one minute.</summary>
     public TimeSpan UpgradeTimeout { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>What the application calls its version, told to the other process; null for none.</summary>
+    /// <summary>The application's version, which is sent to the other process; null for none.</summary>
     public string? ApplicationVersion { get; init; }
 
     /// <summary>
-    /// What the application knows. Null when it hands over nothing but descriptors; it refuses to take over from a process that hands over
-    /// more.
+    /// Transfers the application's state. If it is null, only descriptors are transferred, and this process refuses a handoff from an owner
+    /// that sends state.
     /// </summary>
     public IApplicationState? State { get; init; }
 
-    /// <summary>Where to log; nowhere unless set.</summary>
+    /// <summary>The logger. By default nothing is logged.</summary>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
-    /// <summary>The clock of timeouts and waits.</summary>
+    /// <summary>The clock for timeouts and delays.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <summary>The versions of the protocol that this process speaks.</summary>
@@ -49,13 +49,13 @@ public sealed record HandoffOptions
         if (!Linux.CoordinationDirectory.IsValidId(Id))
         {
             throw new ArgumentException(
-                $"'{Id}' cannot be an id: use up to {Linux.CoordinationDirectory.LongestId} letters, digits, dots, dashes and underscores, "
-                    + $"and begin with a letter or a digit.");
+                $"'{Id}' is not a valid id: use up to {Linux.CoordinationDirectory.LongestId} letters, digits, dots, dashes and "
+                + "underscores, and begin with a letter or a digit");
         }
 
         if (UpgradeTimeout <= TimeSpan.Zero || UpgradeTimeout > TimeSpan.FromDays(1))
         {
-            throw new ArgumentException($"{nameof(UpgradeTimeout)} is {UpgradeTimeout}: it has to be more than nothing and at most a day.");
+            throw new ArgumentException($"{nameof(UpgradeTimeout)} is {UpgradeTimeout}, but must be positive and at most one day");
         }
     }
 }

@@ -1,11 +1,11 @@
 namespace PgCluster.Handoff;
 
-/// <summary>Which state follows on which event. One owner or none: nothing that comes late makes a second one.</summary>
+/// <summary>The state transitions of a process. No order of events results in two owners.</summary>
 public static class HandoffStateMachine
 {
-    /// <summary>Judges an event.</summary>
-    /// <param name="state">The state the process is in.</param>
-    /// <param name="happened">What happens to it.</param>
+    /// <summary>Returns the transition for an event.</summary>
+    /// <param name="state">The current state of the process.</param>
+    /// <param name="happened">The event.</param>
     public static HandoffTransition Next(HandoffState state, HandoffEvent happened) => (state, happened) switch
     {
         (HandoffState.CheckingOwner, HandoffEvent.Ready) => To(HandoffState.Owner),
@@ -31,49 +31,49 @@ public static class HandoffStateMachine
     private static HandoffTransition To(HandoffState state) => new(state, Accepted: true, Completes: false);
 }
 
-/// <summary>What a process is in the handoff.</summary>
+/// <summary>The state of a <see cref="ProcessHandoff"/>.</summary>
 public enum HandoffState
 {
-    /// <summary>Started, but not the owner: there was none, or it has taken over descriptors and is not ready yet.</summary>
+    /// <summary>The process has started but is not the owner yet. It may already have inherited descriptors.</summary>
     CheckingOwner,
 
-    /// <summary>It owns the descriptors, and gives them to whoever asks.</summary>
+    /// <summary>The process owns the descriptors and accepts handoff requests.</summary>
     Owner,
 
-    /// <summary>It is still the owner, while a successor takes over.</summary>
+    /// <summary>A handoff to a successor is in progress. The process is still the owner.</summary>
     Transferring,
 
-    /// <summary>A successor has taken over: what is left is to finish the work at hand and to end.</summary>
+    /// <summary>A successor has taken over. The process should finish its work in progress and exit.</summary>
     Draining,
 
-    /// <summary>It was stopped, or its takeover failed.</summary>
+    /// <summary>The process was stopped, or the handoff to it failed.</summary>
     Stopped,
 }
 
-/// <summary>What can happen to a process in the handoff.</summary>
+/// <summary>An event that can change the <see cref="HandoffState"/>.</summary>
 public enum HandoffEvent
 {
-    /// <summary>Another process asks to take over.</summary>
+    /// <summary>Another process requests a handoff.</summary>
     Request,
 
-    /// <summary>This process says that it is ready to be the owner.</summary>
+    /// <summary>This process reports that it is ready to become the owner.</summary>
     Ready,
 
-    /// <summary>The successor has said the last word that makes it the owner.</summary>
+    /// <summary>The successor is ready and has accepted the final state.</summary>
     TransferSucceeded,
 
-    /// <summary>The successor died, refused, was too slow, or could not be served.</summary>
+    /// <summary>The successor exited, refused or timed out, or the transfer failed.</summary>
     TransferFailed,
 
-    /// <summary>This process is to take no more part.</summary>
+    /// <summary>The application has called <see cref="ProcessHandoff.Stop"/>.</summary>
     Stop,
 }
 
-/// <summary>What an event does to a process.</summary>
-/// <param name="State">Its state from here on.</param>
+/// <summary>The result of a <see cref="HandoffEvent"/>.</summary>
+/// <param name="State">The new state.</param>
 /// <param name="Accepted">
-/// False when nothing comes of the event: a request is refused, a <see cref="HandoffEvent.Ready"/> is an error, the end of a transfer comes
-/// too late.
+/// False if the event has no effect in this state: a request is refused, <see cref="HandoffEvent.Ready"/> is an error, and a late result
+/// of a transfer is ignored.
 /// </param>
-/// <param name="Completes">True when its part ends here, which is signalled once in a process's life.</param>
+/// <param name="Completes">True if the transition completes <see cref="ProcessHandoff.UpgradeComplete"/>, which happens once.</param>
 public readonly record struct HandoffTransition(HandoffState State, bool Accepted, bool Completes);

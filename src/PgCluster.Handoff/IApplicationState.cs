@@ -1,76 +1,75 @@
 namespace PgCluster.Handoff;
 
 /// <summary>
-/// What an application hands over beside its descriptors, such as leases it holds and work it has begun. The library carries it and does
-/// not look into it, and calls one method at a time. Implementations must not call the <see cref="ProcessHandoff"/> they belong to.
+/// Transfers application state in a handoff, such as leases and work in progress. The library treats the state as opaque, and calls one
+/// method at a time. An implementation must not call its own <see cref="ProcessHandoff"/>.
 /// </summary>
 public interface IApplicationState
 {
     /// <summary>
-    /// In the owner: what the successor has to know. After the call with <see cref="StateMoment.Final"/> the application must not change
-    /// it, until either <see cref="ProcessHandoff.UpgradeComplete"/> says that the successor has it or <see cref="ResumeAsync"/> that it
-    /// has not.
+    /// Called in the owner to capture the state. After the call with <see cref="StateMoment.Final"/>, the application must not change its
+    /// state until <see cref="ProcessHandoff.UpgradeComplete"/> completes or <see cref="ResumeAsync"/> is called.
     /// </summary>
     /// <param name="moment">Which of the two calls of a handoff this is.</param>
-    /// <param name="successor">Who asks.</param>
-    /// <param name="cancellationToken">Cancelled when the handoff is over, by its timeout too.</param>
-    /// <exception cref="HandoffRefusedException">The successor is not to take over.</exception>
+    /// <param name="successor">The process that requested the handoff.</param>
+    /// <param name="cancellationToken">Cancelled when the handoff is stopped or times out.</param>
+    /// <exception cref="HandoffRefusedException">Throw it to refuse the handoff.</exception>
     ValueTask<StateSnapshot> CaptureAsync(StateMoment moment, HandoffPeer successor, CancellationToken cancellationToken);
 
     /// <summary>
-    /// In the owner: the handoff that the final state was captured for came to nothing, and the application goes on as it was.
+    /// Called in the owner when the handoff fails after the final state was captured. The application continues its work.
     /// </summary>
     ValueTask ResumeAsync();
 
     /// <summary>
-    /// In the successor: reads the owner's state and keeps it. Nothing is to be done about it yet: the owner is still at work. That begins
-    /// when <see cref="ProcessHandoff.ReadyAsync"/> has returned. Not called where there was no owner.
+    /// Called in the successor to validate and store the owner's state. Do not act on the state before
+    /// <see cref="ProcessHandoff.ReadyAsync"/> returns, because the owner is still working. Not called if there is no owner.
     /// </summary>
-    /// <param name="snapshot">The state; null when the owner has none, or is too old to hand one over.</param>
+    /// <param name="snapshot">The state; null if the owner has none, or uses a protocol version without state.</param>
     /// <param name="moment">Which of the two calls of a handoff this is.</param>
-    /// <param name="owner">Whose state it is.</param>
-    /// <param name="cancellationToken">The one of the call that takes over.</param>
-    /// <exception cref="HandoffRefusedException">This process cannot go on from it; the old one stays the owner.</exception>
+    /// <param name="owner">The process that sent the state.</param>
+    /// <param name="cancellationToken">Cancelled when the handoff is cancelled.</param>
+    /// <exception cref="HandoffRefusedException">Throw it to refuse the state. The old process remains the owner.</exception>
     ValueTask AdoptAsync(StateSnapshot? snapshot, StateMoment moment, HandoffPeer owner, CancellationToken cancellationToken);
 }
 
-/// <summary>What an application knows, in a form of its own.</summary>
-/// <param name="Version">Version of that form, by which a successor knows whether it can read it.</param>
+/// <summary>Application state, in a format that the application defines.</summary>
+/// <param name="Version">The version of the format, from which a successor decides whether it can read the content.</param>
 /// <param name="Content">The state; at most <see cref="MaxBytes"/> bytes.</param>
 public sealed record StateSnapshot(int Version, ReadOnlyMemory<byte> Content)
 {
-    /// <summary>The most bytes a state can have.</summary>
+    /// <summary>The maximum size of the content, in bytes.</summary>
     public const int MaxBytes = 8 * 1024 * 1024;
 }
 
-/// <summary>When the owner's state goes to the successor: twice in every handoff.</summary>
+/// <summary>The two points of a handoff at which the state is sent to the successor.</summary>
 public enum StateMoment
 {
     /// <summary>
-    /// Before the descriptors are handed over, so that a successor which cannot go on from it refuses before it has done anything.
+    /// Before the descriptors are sent. A successor that cannot use the state can refuse before it has done any work.
     /// </summary>
     Preview,
 
     /// <summary>
-    /// When the successor is ready. This one counts: the owner must not change what it has said until it knows how the handoff ends.
+    /// When the successor is ready. The successor continues from this state, so the owner must not change it until the handoff is decided.
     /// </summary>
     Final,
 }
 
 /// <summary>The process at the other end of a handoff.</summary>
-/// <param name="Id">Its id in the coordination directory.</param>
-/// <param name="ProcessId">Its process id as the kernel sees it from here; 0 when it lives in another PID namespace.</param>
-/// <param name="ApplicationVersion">What it calls its version; null when it says none, as an old one does.</param>
-/// <param name="ProtocolVersion">The version of the protocol that the two speak.</param>
+/// <param name="Id">The process's id in the coordination directory.</param>
+/// <param name="ProcessId">Its PID; 0 if it runs in another PID namespace.</param>
+/// <param name="ApplicationVersion">Its application version; null if it reports none.</param>
+/// <param name="ProtocolVersion">The protocol version that the two processes use.</param>
 public sealed record HandoffPeer(string Id, int ProcessId, string? ApplicationVersion, uint ProtocolVersion);
 
 /// <summary>
-/// Thrown by an <see cref="IApplicationState"/>, in either process: this handoff is not to be. The old process stays the owner.
+/// Thrown by an <see cref="IApplicationState"/> in either process to refuse a handoff. The old process remains the owner.
 /// </summary>
 public sealed class HandoffRefusedException : Exception
 {
-    /// <summary>Refuses.</summary>
-    /// <param name="reason">Why, for the people who read it in the log of either process.</param>
+    /// <summary>Creates the exception.</summary>
+    /// <param name="reason">The reason, which both processes log.</param>
     public HandoffRefusedException(string reason)
         : base(reason)
     {

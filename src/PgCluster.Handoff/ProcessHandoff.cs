@@ -5,9 +5,9 @@ using PgCluster.Handoff.Protocol;
 namespace PgCluster.Handoff;
 
 /// <summary>
-/// One process's part in a row of processes that take their listening sockets, connections and files over from one another. Start it, take
-/// or make every descriptor through <see cref="Descriptors"/>, serve, call <see cref="ReadyAsync"/>; when <see cref="UpgradeComplete"/> is
-/// done, stop accepting, finish the work at hand and end. Linux only.
+/// Passes listening sockets, connections and files from a running process to its successor. Call <see cref="StartAsync"/>, get every
+/// descriptor from <see cref="Descriptors"/>, start serving, and call <see cref="ReadyAsync"/>. When <see cref="UpgradeComplete"/>
+/// completes, stop accepting connections, finish the work in progress and exit. Linux only.
 /// </summary>
 public sealed class ProcessHandoff : IAsyncDisposable
 {
@@ -43,33 +43,33 @@ public sealed class ProcessHandoff : IAsyncDisposable
         _accepted = Task.Run(AcceptAsync);
     }
 
-    /// <summary>The listeners, connections and files that are handed over.</summary>
+    /// <summary>The listeners, connections and files that are passed to the successor.</summary>
     public DescriptorStore Descriptors { get; }
 
-    /// <summary>The owner that this process takes over from; null when there was none.</summary>
+    /// <summary>The owner that this process takes over from; null if there was none.</summary>
     public HandoffPeer? Predecessor { get; private set; }
 
-    /// <summary>What this process is now.</summary>
+    /// <summary>The current state.</summary>
     public HandoffState State => _state;
 
     /// <summary>
-    /// Done when this process has nothing to own any more: a successor has taken over (<see cref="HandoffState.Draining"/>), or it was
-    /// stopped (<see cref="HandoffState.Stopped"/>). Never faulted.
+    /// Completes when a successor has taken over (<see cref="HandoffState.Draining"/>) or this process was stopped
+    /// (<see cref="HandoffState.Stopped"/>). The task never fails.
     /// </summary>
     public Task UpgradeComplete => _complete.Task;
 
     /// <summary>
-    /// Takes part: waits for whoever takes over now, then takes state and descriptors of the owner, if there is one. From here until
-    /// <see cref="ReadyAsync"/>, stop or death nobody else can take over.
+    /// Waits for any other handoff to finish, and then receives the state and descriptors of the owner, if there is one. No other process
+    /// can take over until this one calls <see cref="ReadyAsync"/>, stops or exits.
     /// </summary>
-    /// <param name="options">How.</param>
-    /// <param name="cancellationToken">Ends the waits of this call; it has no part in what comes after.</param>
-    /// <exception cref="ArgumentException">An option has no usable value.</exception>
-    /// <exception cref="PlatformNotSupportedException">Elsewhere than on Linux.</exception>
-    /// <exception cref="OperationCanceledException">The token was cancelled; the owner stays one.</exception>
+    /// <param name="options">The options.</param>
+    /// <param name="cancellationToken">Cancels this call. It has no effect after the call has returned.</param>
+    /// <exception cref="ArgumentException">An option is not valid.</exception>
+    /// <exception cref="PlatformNotSupportedException">The operating system is not Linux.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled. The old process remains the owner.</exception>
     /// <exception cref="HandoffException">
-    /// Nothing was taken over, and the owner stays one: DirectoryUnusable, IdInUse, NotTrusted, Protocol, Refused, StateRefused, OwnerLost,
-    /// System.
+    /// The handoff failed, and the owner did not step down: DirectoryUnusable, IdInUse, NotTrusted, Protocol, Refused, StateRefused,
+    /// OwnerLost or System.
     /// </exception>
     public static async Task<ProcessHandoff> StartAsync(HandoffOptions options, CancellationToken cancellationToken = default)
     {
@@ -78,8 +78,7 @@ public sealed class ProcessHandoff : IAsyncDisposable
         if (!OperatingSystem.IsLinux())
         {
             throw new PlatformNotSupportedException(
-                "Handing sockets over to another process is supported on Linux only: here, stop the old process before the new "
-                    + "one is started.");
+                "a handoff is supported only on Linux; on this system, stop the old process before you start the new one");
         }
 
         Frame.Prepare();
@@ -112,10 +111,10 @@ public sealed class ProcessHandoff : IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes this process the owner; to be called when it serves, also when there was no owner before. The old one stops accepting now.
-    /// When it fails this process must end, and be started again: it is not the owner, and either the old one still is or nobody.
+    /// Makes this process the owner, and tells the predecessor to stop accepting connections. Call it once the process is serving, even if
+    /// there was no predecessor. If it fails, exit and start again: either the old process is still the owner, or there is no owner.
     /// </summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the handoff.</param>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     /// <exception cref="HandoffException">InvalidState, Stopped, OwnerLost, StateRefused, Protocol, DirectoryUnusable.</exception>
     public async Task ReadyAsync(CancellationToken cancellationToken = default)
@@ -127,7 +126,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
             {
                 throw _failure ?? new HandoffException(
                     _state == HandoffState.Stopped ? HandoffError.Stopped : HandoffError.InvalidState,
-                    $"'{_options.Id}' cannot become ready: it is {(_isReadying ? "becoming so" : _state)}.");
+                    $"process '{_options.Id}' cannot become ready: "
+                    + (_isReadying ? $"{nameof(ReadyAsync)} is already running" : $"its state is {_state}"));
             }
 
             // From here on a stop leaves the lock and the connection to this call.
@@ -147,7 +147,7 @@ public sealed class ProcessHandoff : IAsyncDisposable
             HandoffLog.OwnerRecorded(_options.Logger, _options.Id);
             if (!Advance(HandoffEvent.Ready).Accepted)
             {
-                throw new HandoffException(HandoffError.Stopped, $"'{_options.Id}' was stopped before it was ready.");
+                throw new HandoffException(HandoffError.Stopped, $"process '{_options.Id}' was stopped before it was ready");
             }
         }
         catch (Exception e)
@@ -162,7 +162,7 @@ public sealed class ProcessHandoff : IAsyncDisposable
             Release();
             if (e is OperationCanceledException && !cancellationToken.IsCancellationRequested)
             {
-                throw _failure ?? new HandoffException(HandoffError.Stopped, $"'{_options.Id}' was stopped before it was ready.", e);
+                throw _failure ?? new HandoffException(HandoffError.Stopped, $"process '{_options.Id}' was stopped before it was ready", e);
             }
 
             throw;
@@ -184,8 +184,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
     }
 
     /// <summary>
-    /// Takes no more part: no successor is served any more, and <see cref="UpgradeComplete"/> is done. Before <see cref="ReadyAsync"/> this
-    /// gives up the takeover, and the owner stays one. What was handed out stays open. Any number of times.
+    /// Stops accepting handoff requests and completes <see cref="UpgradeComplete"/>. Before <see cref="ReadyAsync"/>, it abandons the
+    /// handoff, and the old process remains the owner. Descriptors that callers own stay open. It can be called more than once.
     /// </summary>
     public void Stop()
     {
@@ -229,7 +229,7 @@ public sealed class ProcessHandoff : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops, waits until nothing of this is at work any more, and closes the store's copies of the descriptors.</summary>
+    /// <summary>Calls <see cref="Stop"/>, waits for background work, and closes the store's copies of the descriptors.</summary>
     public async ValueTask DisposeAsync()
     {
         Stop();
@@ -351,7 +351,8 @@ public sealed class ProcessHandoff : IAsyncDisposable
             HandoffLog.PeerNotTrusted(_options.Logger, channel.Peer.ProcessId, channel.Peer.UserId);
             await Transfer.RefuseAsync(
                 channel, RefusalCode.NotTrusted,
-                $"'{_options.Id}' hands nothing over to user {channel.Peer.UserId}, who is neither its own nor root.", budget.Token)
+                $"process '{_options.Id}' refuses a handoff to user {channel.Peer.UserId}, which is neither its own user nor root",
+                budget.Token)
                 .ConfigureAwait(false);
             return null;
         }
@@ -367,17 +368,17 @@ public sealed class ProcessHandoff : IAsyncDisposable
         if (ProtocolVersions.Agree(_options.Protocol, offered) is not { } version)
         {
             (code, reason) = (RefusalCode.Protocol,
-                $"'{_options.Id}' speaks the protocol's versions {_options.Protocol.Lowest} to {_options.Protocol.Highest}, "
-                    + $"'{hello.Id}' {hello.Lowest} to {hello.Highest}.");
+                $"no common handoff protocol: process '{_options.Id}' supports versions {_options.Protocol.Lowest} to "
+                + $"{_options.Protocol.Highest}, and process '{hello.Id}' supports {hello.Lowest} to {hello.Highest}");
         }
         else if (_options.State is not null && version < ProtocolVersions.WithState)
         {
             (code, reason) = (RefusalCode.State,
-                $"'{hello.Id}' speaks protocol {version}, which carries no state, and what '{_options.Id}' knows would be lost.");
+                $"process '{hello.Id}' uses protocol version {version}, which cannot transfer the state of process '{_options.Id}'");
         }
         else if (!Advance(HandoffEvent.Request).Accepted)
         {
-            reason = $"'{_options.Id}' is {_state}.";
+            reason = $"process '{_options.Id}' is in state {_state}";
         }
         else
         {

@@ -88,7 +88,7 @@ internal sealed class Takeover : IDisposable
                 if (next.Message.Id != expected.Id)
                 {
                     throw new HandoffException(
-                        HandoffError.Protocol, $"'{Owner.Id}' passed '{next.Message.Id}' where '{expected.Id}' was due.");
+                        HandoffError.Protocol, $"process '{Owner.Id}' sent descriptor '{next.Message.Id}' instead of '{expected.Id}'");
                 }
             }
         }
@@ -138,8 +138,7 @@ internal sealed class Takeover : IDisposable
         {
             throw new HandoffException(
                 HandoffError.NotTrusted,
-                $"The owner '{owner}' runs as user {channel.Peer.UserId}, which is neither this process's nor root: "
-                    + $"its descriptors are not taken.");
+                $"refusing a handoff from process '{owner}': its user {channel.Peer.UserId} is neither this process's user nor root");
         }
 
         var speaks = options.Protocol;
@@ -154,7 +153,7 @@ internal sealed class Takeover : IDisposable
                 if (welcome.Descriptors.DistinctBy(descriptor => descriptor.Id, StringComparer.Ordinal)
                     .Count() != welcome.Descriptors.Count)
                 {
-                    throw new HandoffException(HandoffError.Protocol, $"'{owner}' offers two descriptors under the same id.");
+                    throw new HandoffException(HandoffError.Protocol, $"process '{owner}' offers two descriptors with the same id");
                 }
 
                 HandoffLog.Welcomed(options.Logger, owner, welcome.Descriptors.Count, welcome.Version);
@@ -164,7 +163,7 @@ internal sealed class Takeover : IDisposable
                 HandoffLog.OwnerBusy(options.Logger, owner, busy.Reason);
                 return null;
             case null:
-                throw new HandoffException(HandoffError.OwnerLost, $"The owner '{owner}' went away before it had answered.");
+                throw new HandoffException(HandoffError.OwnerLost, $"the active process '{owner}' disconnected before it responded");
             case var other:
                 throw HandoffChannel.Unexpected(other);
         }
@@ -234,7 +233,7 @@ internal sealed class Takeover : IDisposable
             {
                 throw new HandoffException(
                     HandoffError.StateRefused,
-                    $"'{Owner.Id}' hands over a state of version {snapshot.Version}, and '{_options.Id}' reads none.");
+                    $"process '{Owner.Id}' sent state of version {snapshot.Version}, but process '{_options.Id}' accepts no state");
             }
 
             return;
@@ -252,7 +251,7 @@ internal sealed class Takeover : IDisposable
         {
             // Whatever it throws: it cannot go on from this state, and the owner is to hear why.
             throw new HandoffException(
-                HandoffError.StateRefused, $"'{_options.Id}' cannot go on from the state of '{Owner.Id}': {e.Message}", e);
+                HandoffError.StateRefused, $"process '{_options.Id}' rejected the state of process '{Owner.Id}': {e.Message}", e);
         }
     }
 
@@ -260,5 +259,5 @@ internal sealed class Takeover : IDisposable
         await NextWord.WaitAsync(cancellationToken).ConfigureAwait(false) ?? throw Lost();
 
     private HandoffException Lost() =>
-        new(HandoffError.OwnerLost, $"The owner '{Owner.Id}' went away, or gave up waiting, before it had stepped down.");
+        new(HandoffError.OwnerLost, $"the active process '{Owner.Id}' exited or timed out before it stepped down");
 }

@@ -98,7 +98,8 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
 
     /// <summary>Why a handoff came to nothing, for the log of either process.</summary>
     public string Explain(Exception reason) => reason is OperationCanceledException
-        ? $"'{options.Id}' was stopped, or '{successor.Id}' was not ready within {options.UpgradeTimeout.TotalSeconds:0.###} s."
+        ? $"process '{options.Id}' was stopped, or process '{successor.Id}' was not ready within "
+            + $"{options.UpgradeTimeout.TotalSeconds:0.###} s"
         : reason.Message;
 
     private async Task OfferStateAsync(StateMoment moment, CancellationToken cancellationToken)
@@ -134,14 +135,15 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
         {
             // Whatever it throws: without its state nothing is handed over, and the successor is to hear why.
             throw new HandoffException(
-                HandoffError.StateRefused, $"'{options.Id}' does not hand its state over to '{successor.Id}': {e.Message}", e);
+                HandoffError.StateRefused, $"process '{options.Id}' could not transfer its state to process '{successor.Id}': {e.Message}",
+                e);
         }
 
         return snapshot.Content.Length <= StateSnapshot.MaxBytes
             ? new HandoffMessage.State(snapshot.Version, snapshot.Content.ToArray())
             : throw new HandoffException(
                 HandoffError.StateRefused,
-                $"'{options.Id}' has a state of {snapshot.Content.Length} bytes; at most {StateSnapshot.MaxBytes} can be handed over.");
+                $"the state of process '{options.Id}' is too large: {snapshot.Content.Length} bytes (maximum {StateSnapshot.MaxBytes})");
     }
 
     private async Task ExpectAsync<T>(CancellationToken cancellationToken)
@@ -152,7 +154,8 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
             case T:
                 return;
             case null:
-                throw new HandoffException(HandoffError.OwnerLost, $"'{successor.Id}' went away before it was the owner.");
+                throw new HandoffException(
+                    HandoffError.OwnerLost, $"process '{successor.Id}' disconnected before the handoff was complete");
             case var other:
                 throw HandoffChannel.Unexpected(other);
         }

@@ -189,22 +189,21 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
 
     private PgClusterException Refusal() => new(
         Reason.InvalidConfiguration,
-        $"The {Name} database is reached through a pooler in transaction or statement mode, where the locks of a switchover do not hold: "
-        + "connect directly, or through a pool in session mode.");
+        $"the {Name} database is reached through a pooler in transaction or statement mode, which does not keep session advisory locks"
+        + " -- connect directly, or use session pooling");
 
     private PgClusterException NotPrepared(Exception? cause) => new(
         Reason.InvalidConfiguration,
-        $"The {Name} database does not say whether it is in charge: it has no row in {SwitchoverObjects.Schema}.state. "
-            + $"Prepare the switchover first.",
+        $"the {Name} database is not prepared for a move: it has no row in {SwitchoverObjects.Schema}.state -- run New-PgSwitchover",
         cause);
 }
 
 /// <summary>What the gate logs; events 4020 to 4029.</summary>
 internal static partial class GateLog
 {
-    [LoggerMessage(4020, LogLevel.Information, "The application works on the {Side} database from here on: {Database}")]
+    [LoggerMessage(4020, LogLevel.Information, "The application now uses the {Side} database, {Database}")]
     internal static partial void Moved(ILogger logger, string side, string database);
 
-    [LoggerMessage(4021, LogLevel.Warning, "A connection to the {Side} database could not release its locks and is closed")]
+    [LoggerMessage(4021, LogLevel.Warning, "Closing a connection to the {Side} database, because it could not release its locks")]
     internal static partial void NotReleased(ILogger logger, string side, Exception exception);
 }

@@ -2,13 +2,13 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>The check for whoever connects without the gate.</summary>
+/// <summary>A check for applications that connect without <see cref="SwitchoverDataSource"/>.</summary>
 public static class StaleDatabase
 {
     internal const string Message = $"refusing to connect to stale database ({SwitchoverObjects.Schema}.state has use_next_db set)";
 
-    /// <summary>Refuses a database that an application was switched away from. One that knows of no switchover is fine.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.StaleDatabase"/>.</exception>
+    /// <summary>Throws if the application was moved away from this database. A database that was never part of a move passes.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.StaleDatabase"/>: the database is no longer active.</exception>
     public static async Task EnsureCurrentAsync(NpgsqlDataSource database, CancellationToken cancellationToken)
     {
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);

@@ -6,8 +6,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// A connection to whichever database is in charge. While it is open, that database stays in charge; closing it lets a switchover go on.
-/// Commands, batches and transactions are Npgsql's own. Session-level advisory locks of the application are released with it.
+/// A connection to the active database. A cutover waits until the connection is closed. Commands, batches and transactions are Npgsql's.
+/// Closing the connection also releases the application's session-level advisory locks.
 /// </summary>
 public sealed class SwitchoverConnection : DbConnection
 {
@@ -17,11 +17,11 @@ public sealed class SwitchoverConnection : DbConnection
 
     internal SwitchoverConnection(SwitchoverDataSource source) => _source = source;
 
-    /// <summary>Npgsql's connection, for what only it can do; never to be closed by itself.</summary>
+    /// <summary>The underlying Npgsql connection, for features such as COPY. Do not close or dispose it directly.</summary>
     /// <exception cref="InvalidOperationException">This connection is not open.</exception>
-    public NpgsqlConnection Npgsql => _inner ?? throw new InvalidOperationException("The connection is not open.");
+    public NpgsqlConnection Npgsql => _inner ?? throw new InvalidOperationException("the connection is not open");
 
-    /// <summary>True when it leads to the next database.</summary>
+    /// <summary>True if this is a connection to the next database.</summary>
     public bool IsNext => _side is { } side && _source.IsNext(side);
 
     /// <inheritdoc />
@@ -29,7 +29,7 @@ public sealed class SwitchoverConnection : DbConnection
     public override string ConnectionString
     {
         get => _source.ConnectionString;
-        set => throw new NotSupportedException("The data source decides where its connections lead.");
+        set => throw new NotSupportedException("the connection string is set by the data source");
     }
 
     /// <inheritdoc />
@@ -52,7 +52,7 @@ public sealed class SwitchoverConnection : DbConnection
     {
         if (_inner is not null)
         {
-            throw new InvalidOperationException("The connection is open already.");
+            throw new InvalidOperationException("the connection is already open");
         }
 
         (_inner, _side) = await _source.TakeAsync(cancellationToken).ConfigureAwait(false);
@@ -77,11 +77,11 @@ public sealed class SwitchoverConnection : DbConnection
 
     /// <inheritdoc />
     public override void ChangeDatabase(string databaseName) =>
-        throw new NotSupportedException("The data source decides where its connections lead.");
+        throw new NotSupportedException("the database is chosen by the data source");
 
     /// <inheritdoc />
     public override void EnlistTransaction(System.Transactions.Transaction? transaction) =>
-        throw new NotSupportedException("A distributed transaction would outlive the connection's hold on its database.");
+        throw new NotSupportedException("distributed transactions are not supported, because they could commit after a cutover");
 
     /// <inheritdoc />
     public override async ValueTask DisposeAsync()

@@ -5,13 +5,12 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Connections to whichever of two databases is in charge. Each holds a shared advisory lock while it is open, so that a switchover can
-/// wait until nobody writes, and each is opened only after its database said that it is in charge: no write is lost on the way. While the
-/// world is stopped, opening waits.
+/// A data source that follows a database move: it connects to the active one of two databases. Each open connection holds a shared
+/// advisory lock, and the cutover waits for that lock, so no write is lost. During the cutover, opening a connection waits.
 /// </summary>
 /// <remarks>
-/// Whoever holds one connection and opens a second while a switchover stops the world waits for it, and it for the first: the switchover
-/// then gives up after its lock timeout and changes nothing.
+/// Do not open a second connection while you hold one. During a cutover the second waits for the cutover, which waits for the first.
+/// The move then fails after <see cref="SwitchoverLimits.LockTimeout"/>, and the current database remains active.
 /// </remarks>
 public sealed class SwitchoverDataSource : DbDataSource
 {
@@ -24,10 +23,10 @@ public sealed class SwitchoverDataSource : DbDataSource
     private GateSide _inCharge;
     private int _disposed;
 
-    /// <summary>Makes a data source; nothing is connected yet.</summary>
+    /// <summary>Creates a data source. It does not connect yet.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: limits that do not go together, or multiplexing; <see cref="Reason.InvalidArgument"/>:
-    /// product or version.
+    /// <see cref="Reason.InvalidConfiguration"/>: the limits conflict, or multiplexing is enabled. <see cref="Reason.InvalidArgument"/>:
+    /// the product or version is not valid.
     /// </exception>
     public SwitchoverDataSource(SwitchoverDataSourceOptions options)
     {
@@ -45,38 +44,39 @@ public sealed class SwitchoverDataSource : DbDataSource
         _inCharge = _current;
     }
 
-    /// <summary>True once a connection found the next database in charge.</summary>
+    /// <summary>True if the most recently opened connection was to the next database.</summary>
     public bool IsSwitched => Volatile.Read(ref _inCharge) != _current;
 
     /// <summary>The current database's connection string, without its password.</summary>
     public override string ConnectionString => _node.ConnectionString;
 
-    /// <summary>Opens a connection to the database in charge; waits while the world is stopped.</summary>
+    /// <summary>Opens a connection to the active database. Waits while a cutover is in progress.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StepTimeout"/>: nothing within <see cref="SwitchoverLimits.GateTimeout"/>; <see cref="Reason.StaleDatabase"/>: no
-    /// database is in charge, or the only one is not; <see cref="Reason.InvalidConfiguration"/>: a pooler in transaction mode, or a
-    /// database that was not prepared.
+    /// <see cref="Reason.StepTimeout"/>: no connection within <see cref="SwitchoverLimits.GateTimeout"/>.
+    /// <see cref="Reason.StaleDatabase"/>: no configured database is active. <see cref="Reason.InvalidConfiguration"/>: the database was
+    /// not prepared with New-PgSwitchover, or is behind a pooler in transaction mode.
     /// </exception>
-    /// <exception cref="NpgsqlException">The database in charge cannot be reached.</exception>
+    /// <exception cref="NpgsqlException">The active database cannot be reached.</exception>
     public new async ValueTask<SwitchoverConnection> OpenConnectionAsync(CancellationToken cancellationToken = default) =>
         (SwitchoverConnection)await base.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
 
     /// <summary>
-    /// Starts this application's participant, which pauses it when a switchover asks for that. Dispose it before this data source. It
-    /// cannot lead.
+    /// Registers the application as a participant, so that a move pauses it before the cutover and resumes it afterwards. Dispose the
+    /// participant before this data source.
     /// </summary>
     /// <param name="application">
-    /// What is paused: a <see cref="PauseGroup"/> or <see cref="PauseLifecycle"/> over the parts that use the database.
+    /// The application to pause, for example a <see cref="PauseGroup"/> or <see cref="PauseLifecycle"/> of the parts that use the database.
     /// </param>
-    /// <param name="cancellationToken">Ends the start.</param>
+    /// <param name="cancellationToken">Cancels the registration.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: no next database, one that was not prepared, or a pooler in transaction mode.
+    /// <see cref="Reason.InvalidConfiguration"/>: no next database is configured, a database was not prepared, or a pooler is in
+    /// transaction mode.
     /// </exception>
     public async Task<SwitchoverParticipant> StartParticipantAsync(IPausable application, CancellationToken cancellationToken)
     {
         if (_nodeOnNext is null)
         {
-            throw new PgClusterException(Reason.InvalidConfiguration, "Not in switchover mode: no next database is configured.");
+            throw new PgClusterException(Reason.InvalidConfiguration, "could not start a participant: no next database is configured");
         }
 
         // LISTEN and session locks would be lost in a pooler in transaction mode, as those of the application.
@@ -130,13 +130,15 @@ public sealed class SwitchoverDataSource : DbDataSource
         {
             throw new PgClusterException(
                 Reason.StepTimeout,
-                $"No connection within {_options.Limits.GateTimeout}: a switchover stops the world, or the database does not answer.",
+                $"could not open a connection within {_options.Limits.GateTimeout}: a cutover is in progress, "
+                    + $"or the database is not responding",
                 exception);
         }
 
         throw new PgClusterException(
             Reason.StaleDatabase,
-            "Neither database is in charge: both have use_next_db set. Reset the one that is not to be used any more.");
+            $"neither database is active: both have use_next_db set in {SwitchoverObjects.Schema}.state"
+            + " -- check that the application is configured with the databases of the latest move");
     }
 
     /// <inheritdoc />
@@ -179,7 +181,7 @@ public sealed class SwitchoverDataSource : DbDataSource
         var row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
         return row?.DbId ?? throw new PgClusterException(
             Reason.InvalidConfiguration,
-            $"The {name} database has no row in {SwitchoverObjects.Schema}.state. Prepare the switchover first.");
+            $"the {name} database is not prepared for a move: it has no row in {SwitchoverObjects.Schema}.state -- run New-PgSwitchover");
     }
 
     private NpgsqlDataSource Build(NpgsqlDataSourceBuilder builder, char type)
@@ -187,7 +189,7 @@ public sealed class SwitchoverDataSource : DbDataSource
         if (builder.ConnectionStringBuilder.Multiplexing)
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, "Multiplexing shares connections between callers, so that none could hold its database.");
+                Reason.InvalidConfiguration, "multiplexing is not supported, because each connection must hold its own advisory lock");
         }
 
         builder.ConnectionStringBuilder.ApplicationName =

@@ -4,46 +4,46 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>What a <see cref="SwitchoverDataSource"/> is built from.</summary>
+/// <summary>The options of a <see cref="SwitchoverDataSource"/>.</summary>
 public sealed record SwitchoverDataSourceOptions
 {
     /// <summary>
-    /// The database in charge now, with whatever the application configures of Npgsql. application_name is set by the data source; Enlist
-    /// is turned off.
+    /// The source of the move, with any Npgsql configuration that the application needs. The data source sets application_name and turns
+    /// Enlist off.
     /// </summary>
     public required NpgsqlDataSourceBuilder Current { get; init; }
 
     /// <summary>
-    /// The database to move to; null for an application that is to stay: it is refused once the current one is not in charge.
+    /// The target of the move. If it is null, opening a connection fails once the current database is no longer active.
     /// </summary>
     public NpgsqlDataSourceBuilder? Next { get; init; }
 
     /// <summary>
-    /// The application's version, shown by the server with every connection: visible ASCII characters without blanks, cut to 24.
+    /// The application's version, which appears in application_name: visible ASCII characters without spaces, truncated to 24.
     /// </summary>
     public required string Version { get; init; }
 
-    /// <summary>The first word of application_name; participants of one switchover use the same.</summary>
+    /// <summary>The first word of application_name. All participants of a move must use the same.</summary>
     public string Product { get; init; } = ConnectionTag.DefaultProduct;
 
     /// <summary>The id of this process as a participant.</summary>
     public Guid Id { get; init; } = Guid.NewGuid();
 
-    /// <summary>Limits, the same for all participants.</summary>
+    /// <summary>Timeouts and lock numbers. All participants must use the same values.</summary>
     public SwitchoverLimits Limits { get; init; } = new();
 
-    /// <summary>Clock of all limits.</summary>
+    /// <summary>The clock for all timeouts.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>Where moves are logged.</summary>
+    /// <summary>Creates the loggers. By default nothing is logged.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
 
-    /// <summary>Options from two addresses.</summary>
-    /// <param name="current">A connection string of Npgsql, or a libpq URI.</param>
-    /// <param name="next">Likewise; null for none.</param>
+    /// <summary>Creates options from two connection strings.</summary>
+    /// <param name="current">The source of the move, as an Npgsql connection string or a libpq URI.</param>
+    /// <param name="next">The target of the move, in the same form; null if there is none.</param>
     /// <param name="version">The application's version.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>: an address that cannot be read; it is not repeated.
+    /// <see cref="Reason.InvalidArgument"/>: a string cannot be parsed. The message does not quote it, because it may contain a password.
     /// </exception>
     public static SwitchoverDataSourceOptions For(string current, string? next, string version) => new()
     {
@@ -82,7 +82,7 @@ public sealed record SwitchoverDataSourceOptions
         {
             // The cause would show the text, which may hold a password.
             throw new PgClusterException(
-                Reason.InvalidArgument, $"The {name} database's address is neither a connection string of Npgsql nor a libpq URI.");
+                Reason.InvalidArgument, $"the address of the {name} database is neither an Npgsql connection string nor a libpq URI");
         }
     }
 }

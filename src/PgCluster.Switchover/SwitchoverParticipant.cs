@@ -1,6 +1,6 @@
 namespace PgCluster.Switchover;
 
-/// <summary>An application's part in switchovers, while it lives.</summary>
+/// <summary>An application's registration as a participant of database moves. It lasts until it is disposed.</summary>
 public sealed class SwitchoverParticipant : IAsyncDisposable
 {
     private readonly PostgresMessageLog _log;
@@ -11,10 +11,10 @@ public sealed class SwitchoverParticipant : IAsyncDisposable
         _log = log;
     }
 
-    /// <summary>What it knows and can ask for.</summary>
+    /// <summary>The participant, which shows the state of the move and can cancel it.</summary>
     public SwitchoverNode Node { get; }
 
-    /// <summary>Leaves: a run it takes part in is cancelled, the application resumed.</summary>
+    /// <summary>Stops the participant. Cancels a run that it takes part in, and resumes the application.</summary>
     public async ValueTask DisposeAsync()
     {
         await Node.DisposeAsync().ConfigureAwait(false);

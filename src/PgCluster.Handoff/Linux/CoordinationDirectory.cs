@@ -37,7 +37,8 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
         if (!Directory.Exists(_path))
         {
             throw new HandoffException(
-                HandoffError.DirectoryUnusable, $"The coordination directory '{_path}' is not there: make it, writable by this user only.");
+                HandoffError.DirectoryUnusable,
+                $"the coordination directory '{_path}' does not exist; create it, writable only by this user");
         }
 
         for (var isFirst = true; ; isFirst = false)
@@ -80,7 +81,7 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
         if (File.Exists(path))
         {
             throw new HandoffException(
-                HandoffError.IdInUse, $"A living process has the id '{options.Id}' in '{_path}': give this one another.");
+                HandoffError.IdInUse, $"a running process already has the id '{options.Id}' in '{_path}'; use a different id");
         }
 
         var socket = UnixSockets.Listen(path, backlog: 16);
@@ -121,7 +122,8 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
         return IsValidId(owner)
             ? owner
             : throw new HandoffException(
-                HandoffError.DirectoryUnusable, $"'{OwnerPath}' does not hold an id: remove it when no process of this daemon runs.");
+                HandoffError.DirectoryUnusable,
+                $"'{OwnerPath}' does not contain a valid process id; stop all processes of this daemon, then remove the file");
     }
 
     /// <summary>Writes who owns, whole or not at all. Only under the lock.</summary>
@@ -153,7 +155,7 @@ internal sealed class CoordinationDirectory(HandoffOptions options)
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new HandoffException(
-                HandoffError.DirectoryUnusable, $"The coordination directory '{_path}' cannot be used: {e.Message}", e);
+                HandoffError.DirectoryUnusable, $"could not use the coordination directory '{_path}': {e.Message}", e);
         }
     }
 }

@@ -32,7 +32,7 @@ internal sealed class DescriptorHandle : SafeHandleMinusOneIsInvalid
         catch (SocketException e)
         {
             copy.Dispose();
-            throw new HandoffException(HandoffError.System, $"A descriptor cannot be used as a socket: {e.Message}", e);
+            throw new HandoffException(HandoffError.System, $"could not use a descriptor as a socket: {e.Message}", e);
         }
     }
 
@@ -60,7 +60,7 @@ internal sealed class DescriptorHandle : SafeHandleMinusOneIsInvalid
 
             if (copy < 0)
             {
-                throw Native.LastError("Cannot duplicate a descriptor");
+                throw Native.LastError("could not duplicate a descriptor");
             }
 
             _next = copy + 1;

@@ -32,7 +32,7 @@ internal static unsafe class DescriptorMessages
                     Vectors = &vector, VectorCount = 1, Ancillary = &rights, AncillaryLength = (nuint)sizeof(Native.OneDescriptor),
                 };
                 var sent = Native.SendMessage(socket, &message, Native.DoNotWait | Native.NoSignal);
-                return sent > 0 ? (int)sent : Failed(Marshal.GetLastPInvokeError(), "Cannot pass a descriptor");
+                return sent > 0 ? (int)sent : Failed(Marshal.GetLastPInvokeError(), "could not send a descriptor");
             }
         }
         finally
@@ -62,7 +62,7 @@ internal static unsafe class DescriptorMessages
             var read = Native.ReceiveMessage(socket, &message, Native.DoNotWait | Native.CloseOnExecReceived);
             if (read < 0)
             {
-                return Failed(Marshal.GetLastPInvokeError(), "Cannot receive a descriptor");
+                return Failed(Marshal.GetLastPInvokeError(), "could not receive a descriptor");
             }
 
             if (message.AncillaryLength >= Native.OneDescriptor.LengthInUse && rights is { Level: Native.SocketLevel, Type: Native.Rights })
@@ -75,8 +75,7 @@ internal static unsafe class DescriptorMessages
                 descriptor?.Dispose();
                 throw new HandoffException(
                     HandoffError.System,
-                    "A descriptor was lost on its way: this process may not have more of them open. Raise its limit (ulimit -n, "
-                        + "LimitNOFILE).");
+                    "could not receive a descriptor: this process has too many open files; raise the limit (ulimit -n, LimitNOFILE)");
             }
 
             return (int)read;

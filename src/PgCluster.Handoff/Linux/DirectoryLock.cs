@@ -19,7 +19,7 @@ internal sealed class DirectoryLock : IDisposable
             Native.Open(path, Native.ReadWriteCreateCloseOnExec, (int)(UnixFileMode.UserRead | UnixFileMode.UserWrite)));
         if (file.IsInvalid)
         {
-            throw new HandoffException(HandoffError.DirectoryUnusable, Native.LastError($"Cannot open '{path}'").Message);
+            throw new HandoffException(HandoffError.DirectoryUnusable, Native.LastError($"could not open '{path}'").Message);
         }
 
         if (Native.Lock(file, Native.LockExclusiveNow) == 0)
@@ -31,7 +31,7 @@ internal sealed class DirectoryLock : IDisposable
         file.Dispose();
         return error is Native.TryAgain or Native.Interrupted
             ? null
-            : throw new HandoffException(HandoffError.DirectoryUnusable, Native.Error($"Cannot lock '{path}'", error).Message);
+            : throw new HandoffException(HandoffError.DirectoryUnusable, Native.Error($"could not lock '{path}'", error).Message);
     }
 
     public void Dispose() => _file.Dispose();

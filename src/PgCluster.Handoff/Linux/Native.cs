@@ -75,7 +75,7 @@ internal static unsafe partial class Native
     internal static HandoffException LastError(string what) => Error(what, Marshal.GetLastPInvokeError());
 
     internal static HandoffException Error(string what, int error) =>
-        new(HandoffError.System, $"{what}: {Marshal.GetPInvokeErrorMessage(error)}.");
+        new(HandoffError.System, $"{what}: {Marshal.GetPInvokeErrorMessage(error)}");
 
     [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Statx(int directory, string path, int flags, uint mask, byte* answer);

@@ -27,20 +27,20 @@ internal static class UnixSockets
         using var bound = new DescriptorHandle(Native.OpenSocket(Native.UnixFamily, Native.StreamCloseOnExec, 0));
         if (bound.IsInvalid)
         {
-            throw Native.LastError("Cannot open a Unix socket");
+            throw Native.LastError("could not open a Unix socket");
         }
 
         fixed (byte* start = address)
         {
             if (Native.Bind(bound, start, address.Length) < 0)
             {
-                throw Native.LastError($"Cannot bind a socket to '{path}'");
+                throw Native.LastError($"could not bind a socket to '{path}'");
             }
         }
 
         if (Native.Listen(bound, backlog) < 0)
         {
-            throw Native.LastError($"Cannot listen on '{path}'");
+            throw Native.LastError($"could not listen on '{path}'");
         }
 
         return bound.ToSocket();
@@ -65,7 +65,7 @@ internal static class UnixSockets
         catch (SocketException e)
         {
             socket.Dispose();
-            throw new HandoffException(HandoffError.System, $"Cannot connect to '{path}': {e.Message}.", e);
+            throw new HandoffException(HandoffError.System, $"could not connect to '{path}': {e.Message}", e);
         }
         catch
         {
@@ -103,7 +103,7 @@ internal static class UnixSockets
         {
             throw new HandoffException(
                 HandoffError.System,
-                $"'{path}' is too long for a Unix socket, which takes at most {LongestPath} bytes: choose a shorter directory.");
+                $"the Unix socket path '{path}' is too long (maximum {LongestPath} bytes); use a shorter directory");
         }
     }
 }

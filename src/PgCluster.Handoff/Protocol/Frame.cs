@@ -49,7 +49,7 @@ internal static class Frame
         return length is > 0 and <= LongestMessage
             ? (int)length
             : throw new HandoffException(
-                HandoffError.Protocol, $"The other process announced a message of {length} bytes; at most {LongestMessage} are possible.");
+                HandoffError.Protocol, $"the other process sent an invalid message length of {length} bytes (maximum {LongestMessage})");
     }
 
     /// <summary>The message that follows the length.</summary>
@@ -58,12 +58,12 @@ internal static class Frame
     {
         try
         {
-            return JsonSerializer.Deserialize(json, MessageJson.Default.HandoffMessage) ?? throw new JsonException("It is null.");
+            return JsonSerializer.Deserialize(json, MessageJson.Default.HandoffMessage) ?? throw new JsonException("the message is null");
         }
         catch (Exception e) when (e is JsonException or NotSupportedException)
         {
             throw new HandoffException(
-                HandoffError.Protocol, $"The other process sent what is no message of this protocol: {e.Message}", e);
+                HandoffError.Protocol, $"the other process sent an invalid message: {e.Message}", e);
         }
     }
 }

@@ -91,7 +91,7 @@ internal sealed class HandoffChannel(Socket socket, TimeProvider timeProvider) :
     /// <summary>The error of a message that has no place where it came.</summary>
     public static HandoffException Unexpected(HandoffMessage message) => message is HandoffMessage.Refused refused
         ? new HandoffException(ErrorOf(refused.Code), refused.Reason)
-        : new HandoffException(HandoffError.Protocol, $"The other process sent '{message.GetType().Name}' where this has no place.");
+        : new HandoffException(HandoffError.Protocol, $"the other process sent an unexpected '{message.GetType().Name}' message");
 
     private static HandoffError ErrorOf(RefusalCode code) => code switch
     {

@@ -14,7 +14,7 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
 
     /// <summary>Every definition that differs.</summary>
     internal Task<List<DatabaseDifference>> DefinitionsAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync(
-        "Comparing the definitions",
+        "comparing the definitions",
         () => TableLocks.RepeatAsync(() => Sql.OnAsync(databases.Target, async target =>
         {
             var newOwner = options.NoOwner
@@ -57,22 +57,22 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
     internal PreflightCheck Judge(List<DatabaseDifference> differences)
     {
         const string Name = nameof(SwitchoverRisk.Definitions);
-        const string Details = "Compare-PgDatabase shows both definitions";
+        const string Details = "run Compare-PgDatabase to see both definitions";
         var stopping = differences.FindAll(DefinitionRules.Stops);
         return stopping.Count > 0 && !options.Accept.Contains(SwitchoverRisk.Definitions)
-            ? new(Name, CheckStatus.Failed, $"the definitions differ: {List(stopping)}",
-                $"{Details}; correct the target, or use -Accept {Name}", Reason.VerificationFailed)
+            ? new(Name, CheckStatus.Failed, $"object definitions differ between the source and the target: {List(stopping)}",
+                $"{Details}, then correct the target or use -Accept {Name}", Reason.VerificationFailed)
             : differences.Count > 0
                 ? new(
                     Name, CheckStatus.Warning, $"these differences do not stop the move: {List([.. stopping.Union(differences)])}", Details)
-                : new(Name, CheckStatus.Passed, "the definitions are the same on both sides");
+                : new(Name, CheckStatus.Passed, "object definitions are the same on the source and the target");
     }
 
     /// <summary>
     /// The tables whose rows differ, among those that have the source's columns on both sides. Each side is read in one snapshot.
     /// </summary>
     internal Task<List<DatabaseDifference>> RowsAsync(TimeProvider time, CancellationToken cancellationToken) =>
-        SwitchoverSession.GuardAsync("Comparing the rows", async () =>
+        SwitchoverSession.GuardAsync("comparing the rows", async () =>
         {
             var ours = await CatalogReader.ReadAsync(databases.Source, options, cancellationToken).ConfigureAwait(false);
             var theirs = (await CatalogReader.ReadAsync(databases.Target, options, cancellationToken).ConfigureAwait(false))

@@ -52,8 +52,8 @@ internal sealed class LockWaits(SwitchoverDatabases databases, TimeProvider time
             await ((Task)running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return running.IsCompletedSuccessfully ? await running.ConfigureAwait(false) : throw new PgClusterException(
                 Reason.BlockedBySessions,
-                Invariant($"gave up after {patience.TotalSeconds:0.###} s of {await watching.ConfigureAwait(false)}")
-                    + " -- try again when that session has ended");
+                Invariant($"timed out after {patience.TotalSeconds:0.###} s {await watching.ConfigureAwait(false)}")
+                + " -- wait for the blocking session to finish or terminate it, then try again");
         }
         finally
         {

@@ -67,7 +67,7 @@ internal sealed class ApplicationHold(IPausable application, SwitchoverLimits li
         {
             if (!ended.IsCancellationRequested)
             {
-                var error = budget.IsOver ? $"not paused within {limits.PauseTimeout}" : exception.Message;
+                var error = budget.IsOver ? $"the application did not pause within {limits.PauseTimeout}" : exception.Message;
                 SwitchoverNodeLog.WorkFailed(logger, node, "pausing the application", error);
                 failed(error);
             }

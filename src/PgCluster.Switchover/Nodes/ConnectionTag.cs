@@ -3,12 +3,12 @@ using System.Buffers.Text;
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// The mark of a participant's connections, carried as application_name: PRODUCT vVERSION SWO:TYPE:ID. At most 61 characters, so that the
-/// server, which keeps 63, never cuts it.
+/// The application_name of a participant's connections, in the form <c>PRODUCT vVERSION SWO:TYPE:ID</c>. It has at most 61 characters,
+/// so that PostgreSQL, which keeps 63, never truncates it.
 /// </summary>
 public sealed record ConnectionTag
 {
-    /// <summary>The product when none is named.</summary>
+    /// <summary>The default product name.</summary>
     public const string DefaultProduct = "PgCluster";
 
     /// <summary>A participant's own connection to the current database.</summary>
@@ -31,33 +31,33 @@ public sealed record ConnectionTag
     /// <summary>A blank, SWO:, the type, a colon and 22 characters for 16 bytes.</summary>
     private const int SuffixLength = 29;
 
-    /// <summary>The application's version, with its v when it has one.</summary>
+    /// <summary>The application's version, including its prefix v if it has one.</summary>
     public required string Version { get; init; }
 
-    /// <summary>A to D.</summary>
+    /// <summary>The type of the connection: one of the constants of this class, A to D.</summary>
     public required char Type { get; init; }
 
-    /// <summary>The participant.</summary>
+    /// <summary>The id of the participant.</summary>
     public required Guid Id { get; init; }
 
-    /// <summary>True for the types that belong on the next database.</summary>
+    /// <summary>Returns true for the types of connections to the next database.</summary>
     public static bool IsNext(char type) => type is NodeOnNext or ApplicationOnNext;
 
-    /// <summary>The application_name.</summary>
+    /// <summary>Returns the application_name.</summary>
     /// <param name="product">1 to 20 visible ASCII characters.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>: a product, version or type that could not be read back.
+    /// <see cref="Reason.InvalidArgument"/>: the product, version or type is not valid.
     /// </exception>
     public string Format(string product = DefaultProduct)
     {
         if (product.Length is < 1 or > MaxProduct || !IsWord(product))
         {
-            throw Wrong($"the product '{product}' must be 1 to 20 visible ASCII characters without blanks");
+            throw Wrong($"the product '{product}' must be 1 to 20 visible ASCII characters without spaces");
         }
 
         if (Version.Length == 0 || !IsWord(Version))
         {
-            throw Wrong($"the version '{Version}' must be visible ASCII characters without blanks");
+            throw Wrong($"the version '{Version}' must consist of visible ASCII characters without spaces");
         }
 
         if (!IsType(Type))
@@ -70,15 +70,15 @@ public sealed record ConnectionTag
         return $"{product} {version} SWO:{Type}:{Base64Url.EncodeToString(Id.ToByteArray(bigEndian: true))}";
     }
 
-    /// <summary>Reads an application_name.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, saying what it lacks.</exception>
+    /// <summary>Parses an application_name.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: the name does not have the required form.</exception>
     public static ConnectionTag Parse(string name, string product = DefaultProduct) =>
         TryParse(name, product, out var error) ?? throw Wrong(error);
 
-    /// <summary>Reads an application_name; null when it is no participant's.</summary>
+    /// <summary>Parses an application_name. Returns null if it does not have the required form.</summary>
     /// <param name="name">The application_name.</param>
-    /// <param name="product">The product it has to begin with.</param>
-    /// <param name="error">What it lacks; empty when nothing.</param>
+    /// <param name="product">The product name that it must begin with.</param>
+    /// <param name="error">The reason why the name is not valid; empty if it is valid.</param>
     public static ConnectionTag? TryParse(string name, string product, out string error)
     {
         error = "";
@@ -126,5 +126,5 @@ public sealed record ConnectionTag
     private static bool IsWord(string text) => text.All(c => c is > ' ' and <= '~');
 
     private static PgClusterException Wrong(string what) =>
-        new(Reason.InvalidArgument, $"This is no participant's application_name: {what}.");
+        new(Reason.InvalidArgument, $"invalid application_name for a participant of a database move: {what}");
 }

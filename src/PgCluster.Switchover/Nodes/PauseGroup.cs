@@ -1,15 +1,15 @@
 namespace PgCluster.Engine.Switchover;
 
-/// <summary>Parts of an application that pause together or not at all.</summary>
+/// <summary>Pauses several parts of an application together. If one part cannot pause, all are resumed.</summary>
 public sealed class PauseGroup : IPausable
 {
     private readonly IReadOnlyList<IPausable> _parts;
 
-    /// <summary>Makes a group.</summary>
+    /// <summary>Creates a group of the given parts.</summary>
     public PauseGroup(params IReadOnlyList<IPausable> parts) => _parts = parts;
 
     /// <summary>
-    /// Pauses all parts at once. When one fails, or the token ends, all of them are resumed before the first error comes out.
+    /// Pauses all parts concurrently. If one fails or the token is cancelled, resumes all parts and then throws the first error.
     /// </summary>
     public async Task PauseAsync(CancellationToken cancellationToken)
     {
@@ -27,8 +27,8 @@ public sealed class PauseGroup : IPausable
             await ResumeAsync(CancellationToken.None).ConfigureAwait(false);
             cancellationToken.ThrowIfCancellationRequested();
             throw first is null || ReferenceEquals(first, exception)
-                ? new PgClusterException(Reason.PauseTimeout, $"The application could not be paused: {exception.Message}", exception)
-                : new PgClusterException(Reason.PauseTimeout, $"The application could not be paused: {first.Message}", first);
+                ? new PgClusterException(Reason.PauseTimeout, $"could not pause the application: {exception.Message}", exception)
+                : new PgClusterException(Reason.PauseTimeout, $"could not pause the application: {first.Message}", first);
         }
 
         async Task PauseOneAsync(IPausable part)
@@ -47,7 +47,7 @@ public sealed class PauseGroup : IPausable
         }
     }
 
-    /// <summary>Resumes every part, also when some of them fail; then the errors come out.</summary>
+    /// <summary>Resumes every part, even if some fail. Errors are thrown after all parts were tried.</summary>
     public Task ResumeAsync(CancellationToken cancellationToken) => Task.WhenAll(_parts.Select(async part =>
     {
         await Task.Yield();
@@ -58,12 +58,12 @@ public sealed class PauseGroup : IPausable
 /// <summary>An application, or a part of one, that can stop using its database for a while.</summary>
 public interface IPausable
 {
-    /// <summary>Finishes what is under way and starts nothing new; returns when nothing uses the database any more.</summary>
-    /// <param name="cancellationToken">Ends the attempt; <see cref="ResumeAsync"/> follows.</param>
+    /// <summary>Finishes the work in progress and starts no new work. Returns when the database is no longer in use.</summary>
+    /// <param name="cancellationToken">Cancels the attempt. <see cref="ResumeAsync"/> is called afterwards.</param>
     Task PauseAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Back to normal operation, whatever was before: a pause that was reached, one that was not, or none. May be called while pausing.
+    /// Returns to normal operation. It can be called at any time: after a pause, during an attempt to pause, or without a pause.
     /// </summary>
     Task ResumeAsync(CancellationToken cancellationToken);
 }

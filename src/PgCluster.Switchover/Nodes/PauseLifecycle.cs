@@ -1,8 +1,8 @@
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// Keeps pauses in step with an application's start and end: none before the start, and a shutdown ends every pause and every attempt at
-/// one.
+/// Coordinates pauses with an application's startup and shutdown. The application cannot be paused before it has started, and a shutdown
+/// cancels any pause.
 /// </summary>
 public sealed class PauseLifecycle : IPausable
 {
@@ -11,14 +11,14 @@ public sealed class PauseLifecycle : IPausable
     private CancellationTokenSource? _pausing;
     private Task _pause = Task.CompletedTask;
 
-    /// <summary>Makes the lifecycle of an application that is not started.</summary>
-    /// <param name="application">What is paused; null for an application that cannot be.</param>
+    /// <summary>Creates the lifecycle of an application that has not started yet.</summary>
+    /// <param name="application">The application to pause; null if it does not support pausing.</param>
     public PauseLifecycle(IPausable? application) => _application = application;
 
-    /// <summary>Where it stands.</summary>
+    /// <summary>The current state.</summary>
     public LifecycleState State { get; private set; }
 
-    /// <summary>Starts the application, once.</summary>
+    /// <summary>Starts the application. It can be started only once.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: already started, or shutting down.</exception>
     public async Task StartAsync(Func<CancellationToken, Task> start, CancellationToken cancellationToken)
     {
@@ -27,8 +27,8 @@ public sealed class PauseLifecycle : IPausable
             State = State switch
             {
                 LifecycleState.Unknown => LifecycleState.Starting,
-                LifecycleState.Shutdown => throw Wrong("shutting down"),
-                _ => throw Wrong("already started"),
+                LifecycleState.Shutdown => throw Wrong("is shutting down"),
+                _ => throw Wrong("is already started"),
             };
         }
 
@@ -49,8 +49,8 @@ public sealed class PauseLifecycle : IPausable
 
     /// <inheritdoc />
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.SwitchoverNotReady"/>: not started, shutting down, or pause not supported; <see cref="Reason.Cancelled"/>: a
-    /// resume came first.
+    /// <see cref="Reason.SwitchoverNotReady"/>: the application is not started, is shutting down, or does not support pausing.
+    /// <see cref="Reason.Cancelled"/>: it was resumed before it had paused.
     /// </exception>
     public async Task PauseAsync(CancellationToken cancellationToken)
     {
@@ -60,13 +60,13 @@ public sealed class PauseLifecycle : IPausable
             switch (State)
             {
                 case LifecycleState.Shutdown:
-                    throw Wrong("shutting down");
+                    throw Wrong("is shutting down");
                 case LifecycleState.Unknown or LifecycleState.Starting:
-                    throw Wrong("not started");
+                    throw Wrong("is not started");
                 case LifecycleState.Paused:
                     return;
                 case LifecycleState.Ready:
-                    var application = _application ?? throw Wrong("pause not supported");
+                    var application = _application ?? throw Wrong("does not support pausing");
                     State = LifecycleState.Pausing;
                     _pausing = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
                     _pause = ReachAsync(application, _pausing);
@@ -90,7 +90,7 @@ public sealed class PauseLifecycle : IPausable
         }
     }
 
-    /// <summary>Ends the application. A pause ends with it, an attempt at one fails.</summary>
+    /// <summary>Shuts the application down. A paused application is resumed first, and an attempt to pause fails.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: not started.</exception>
     public async Task ShutdownAsync(Func<CancellationToken, Task> stop, CancellationToken cancellationToken)
     {
@@ -98,7 +98,7 @@ public sealed class PauseLifecycle : IPausable
         {
             if (State == LifecycleState.Unknown)
             {
-                throw Wrong("not started");
+                throw Wrong("is not started");
             }
         }
 
@@ -111,7 +111,7 @@ public sealed class PauseLifecycle : IPausable
         await stop(cancellationToken).ConfigureAwait(false);
     }
 
-    private static PgClusterException Wrong(string what) => new(Reason.SwitchoverNotReady, $"The application cannot do that: {what}.");
+    private static PgClusterException Wrong(string what) => new(Reason.SwitchoverNotReady, $"the application {what}");
 
     /// <summary>Leaves a pause, reached or not; true when there was one.</summary>
     private async Task<bool> EndPauseAsync(LifecycleState to)
@@ -154,12 +154,12 @@ public sealed class PauseLifecycle : IPausable
         {
             if (State == LifecycleState.Shutdown)
             {
-                throw Wrong("shutting down");
+                throw Wrong("is shutting down");
             }
 
             if (State != LifecycleState.Pausing || !ReferenceEquals(_pausing, pausing))
             {
-                throw new PgClusterException(Reason.Cancelled, "The pause was ended by a resume before it was reached.", failure);
+                throw new PgClusterException(Reason.Cancelled, "the application was resumed before it had paused", failure);
             }
 
             undo = failure is not null;
@@ -170,29 +170,29 @@ public sealed class PauseLifecycle : IPausable
         {
             await ResumeAsync(CancellationToken.None).ConfigureAwait(false);
             throw failure as PgClusterException
-                ?? new PgClusterException(Reason.PauseTimeout, $"The application could not be paused: {failure!.Message}", failure);
+                ?? new PgClusterException(Reason.PauseTimeout, $"could not pause the application: {failure!.Message}", failure);
         }
     }
 }
 
-/// <summary>Where an application's life stands.</summary>
+/// <summary>The state of a <see cref="PauseLifecycle"/>.</summary>
 public enum LifecycleState
 {
     /// <summary>Not started.</summary>
     Unknown = 0,
 
-    /// <summary>Being started.</summary>
+    /// <summary>Starting.</summary>
     Starting,
 
-    /// <summary>At work.</summary>
+    /// <summary>Running normally.</summary>
     Ready,
 
-    /// <summary>Finishing what is under way, to pause.</summary>
+    /// <summary>Finishing the work in progress before a pause.</summary>
     Pausing,
 
-    /// <summary>Not using its database.</summary>
+    /// <summary>Paused: the application does not use its database.</summary>
     Paused,
 
-    /// <summary>Ending, or ended. Final.</summary>
+    /// <summary>Shutting down, or shut down. This state is final.</summary>
     Shutdown,
 }

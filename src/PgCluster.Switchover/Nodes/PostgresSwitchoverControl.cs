@@ -15,7 +15,7 @@ internal sealed class PostgresSwitchoverControl(NpgsqlDataSource source, Switcho
         await using var connectionGuard = connection.ConfigureAwait(false);
         var row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
         return row?.Pointer ?? throw new PgClusterException(
-            Reason.InvalidConfiguration, $"The database has no schema {SwitchoverSql.Schema}: no switchover was prepared in it.");
+            Reason.InvalidConfiguration, SwitchoverSql.NotPrepared);
     }
 
     public async Task EndRunAsync(CancellationToken cancellationToken)

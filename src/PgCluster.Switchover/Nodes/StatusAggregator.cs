@@ -76,8 +76,8 @@ internal static class NodeValidation
 
     /// <summary>Judges the databases it is connected to.</summary>
     public static string? CheckIds(SwitchoverNodeData node, Guid currentDbId, Guid nextDbId) =>
-        node.NextDbId != nextDbId ? "next-db-url is invalid"
-        : node.CurrentDbId != currentDbId ? "db-url is invalid"
+        node.NextDbId != nextDbId ? "the participant's next database is not the target of this move"
+        : node.CurrentDbId != currentDbId ? "the participant's current database is not the source of this move"
         : null;
 
     /// <summary>Judges its connections.</summary>
@@ -85,14 +85,14 @@ internal static class NodeValidation
     {
         if (connections.Count == 0)
         {
-            return "node is not connected to any DB";
+            return "the participant is not connected to either database";
         }
 
         var versions = connections.Select(connection => connection.Version).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)
             .ToList();
         if (versions.Count > 1)
         {
-            return $"node has multiple versions: {versions[0]} and {versions[1]}";
+            return $"the participant's connections report different versions: {versions[0]} and {versions[1]}";
         }
 
         foreach (var connection in connections)
@@ -104,7 +104,7 @@ internal static class NodeValidation
 
             if (type is < 'A' or > 'D' || ConnectionTag.IsNext(type) != connection.IsNext)
             {
-                return $"a connection of this node has an unexpected type: {type}";
+                return $"a connection of this participant has an unexpected type: {type}";
             }
         }
 

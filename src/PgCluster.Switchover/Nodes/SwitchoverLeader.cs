@@ -42,14 +42,14 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         var view = await ResetAsync(cancellationToken).ConfigureAwait(false);
         if (view.Leader != _node.Id)
         {
-            throw new PgClusterException(Reason.SwitchoverNotReady, $"another run leads already ({view.Leader})");
+            throw new PgClusterException(Reason.SwitchoverNotReady, $"another client ({view.Leader}) is already running this move");
         }
 
         await _node.ExecuteAsync(cancellationToken).ConfigureAwait(false);
         await Task.WhenAny(_syncing.Task, Task.Delay(_limits.ResetTimeout, _time, cancellationToken)).Unwrap().ConfigureAwait(false);
         return _syncing.Task.IsCompleted
-            ? $"{view.Nodes.Count - 1} nodes of the application take part"
-            : throw new PgClusterException(Reason.StepTimeout, $"the run was announced but did not begin: {_node.View.LastError}");
+            ? $"{view.Nodes.Count - 1} application instances take part in the move"
+            : throw new PgClusterException(Reason.StepTimeout, $"the move was announced but did not start: {_node.View.LastError}");
     }
 
     /// <summary>Calls off what runs, and returns when every node has agreed to begin anew.</summary>
@@ -63,7 +63,7 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
             .ConfigureAwait(false);
         return view.State == SwitchoverState.Idle
             ? view
-            : throw new PgClusterException(Reason.SwitchoverNotReady, $"the nodes did not agree to begin: {view.LastError}");
+            : throw new PgClusterException(Reason.SwitchoverNotReady, $"could not register the application instances: {view.LastError}");
     }
 
     public void Report(string status, SwitchoverProgress? progress) =>
@@ -73,7 +73,7 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
     {
         _synced.TrySetResult();
         await _executing.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return $"{_node.View.Paused.Count - 1} applications are paused";
+        return $"{_node.View.Paused.Count - 1} application instances are paused";
     }
 
     public async Task<string> FinishAsync(CancellationToken cancellationToken)
@@ -81,17 +81,17 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         _executed.TrySetResult();
         var view = await _node.WaitUntilAsync(v => !v.IsRunning, cancellationToken).ConfigureAwait(false);
         return view.State == SwitchoverState.Done
-            ? "every node knows"
+            ? "the application instances were notified"
             : throw new PgClusterException(
                 Reason.SwitchoverCalledOff,
-                $"the pointer is flipped, but the nodes called it off before they were told ({view.LastError}): "
-                    + $"each finds the pointer by itself");
+                $"the cutover was committed, but the move was cancelled before the application instances were notified ({view.LastError}); "
+                + "each instance switches to the target when it next opens a connection");
     }
 
     public async Task<string> CancelAsync(string why, CancellationToken cancellationToken)
     {
         await _node.CancelAsync(why, cancellationToken).ConfigureAwait(false);
-        return "the nodes know that it is off";
+        return "the application instances were notified of the cancellation";
     }
 
     public async Task SyncAsync(IProgress<string> status, CancellationToken cancellationToken)
@@ -126,7 +126,7 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         var view = await _node.WaitUntilAsync(v => !v.IsRunning, _over.Token).ConfigureAwait(false);
         if (view.State != SwitchoverState.Done)
         {
-            CalledOffBecause = view.LastError.Length > 0 ? $"the nodes called it off: {view.LastError}" : "the nodes called it off";
+            CalledOffBecause = view.LastError.Length > 0 ? $"the move was cancelled: {view.LastError}" : "the move was cancelled";
             await _calledOff.CancelAsync().ConfigureAwait(false);
         }
     }

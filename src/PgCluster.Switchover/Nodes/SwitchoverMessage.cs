@@ -1,20 +1,20 @@
 namespace PgCluster.Engine.Switchover;
 
-/// <summary>A message of the switchover's log.</summary>
-/// <param name="Id">Its own id, which answers refer to.</param>
-/// <param name="Node">The participant that appended it.</param>
-/// <param name="Type">What it says.</param>
-/// <param name="AckId">The message it answers; the nil id when it answers none.</param>
-/// <param name="Data">What comes with it, as JSON; null when nothing does.</param>
+/// <summary>A message in the log through which the participants of a database move coordinate.</summary>
+/// <param name="Id">The id of the message. Replies refer to it.</param>
+/// <param name="Node">The participant that appended the message.</param>
+/// <param name="Type">The type of the message.</param>
+/// <param name="AckId">The message that this one replies to; <see cref="Guid.Empty"/> if it is not a reply.</param>
+/// <param name="Data">The payload as JSON; null if there is none.</param>
 public sealed record SwitchoverMessage(Guid Id, Guid Node, SwitchoverMessageType Type, Guid AckId, string? Data)
 {
-    /// <summary>Its place in the log; 0 until it has one.</summary>
+    /// <summary>The position in the log; 0 before the message is appended.</summary>
     public long Position { get; init; }
 
-    /// <summary>When it was appended, by the server's clock.</summary>
+    /// <summary>When the message was appended, by the server's clock.</summary>
     public DateTimeOffset At { get; init; }
 
-    /// <summary>As a row for people.</summary>
+    /// <summary>Converts the message to the form that Get-PgSwitchoverLog shows.</summary>
     public SwitchoverLogEntry ToEntry() => new()
     {
         Id = Position,
@@ -26,55 +26,55 @@ public sealed record SwitchoverMessage(Guid Id, Guid Node, SwitchoverMessageType
     };
 }
 
-/// <summary>What a message of the log says.</summary>
+/// <summary>The type of a <see cref="SwitchoverMessage"/>.</summary>
 public enum SwitchoverMessageType
 {
-    /// <summary>A row that cannot be read as a message. Treated as any message out of place: it cancels.</summary>
+    /// <summary>A row that is not a valid message. Like any unexpected message, it cancels the run.</summary>
     Invalid = 0,
 
-    /// <summary>A participant is there: without an answered message when it started, else in answer to a reset.</summary>
+    /// <summary>A participant announces itself, when it starts and in reply to a reset.</summary>
     Hello,
 
-    /// <summary>Count the participants anew.</summary>
+    /// <summary>Asks all participants to register again.</summary>
     Reset,
 
-    /// <summary>The leader has closed the count.</summary>
+    /// <summary>The coordinator has closed the registration.</summary>
     ResetEnd,
 
-    /// <summary>Begin.</summary>
+    /// <summary>Starts the run.</summary>
     Execute,
 
-    /// <summary>The leader's sync is near enough: everybody pauses the application.</summary>
+    /// <summary>The target has nearly caught up. Every participant pauses its application.</summary>
     Pause,
 
     /// <summary>One participant's application is paused.</summary>
     Paused,
 
-    /// <summary>The pointer is flipped.</summary>
+    /// <summary>The cutover is committed.</summary>
     Done,
 
-    /// <summary>The leader lives, and what it is doing.</summary>
+    /// <summary>The coordinator's heartbeat, with its progress.</summary>
     Status,
 
-    /// <summary>Somebody failed; ends the run.</summary>
+    /// <summary>A participant has failed. Cancels the run.</summary>
     Error,
 
-    /// <summary>Ends the run.</summary>
+    /// <summary>Cancels the run.</summary>
     Cancel,
 }
 
-/// <summary>What a participant says of itself in a hello.</summary>
+/// <summary>The payload of a hello message: a participant's description of itself.</summary>
 public sealed record SwitchoverNodeData
 {
-    /// <summary>True when it could lead.</summary>
+    /// <summary>True if the participant can coordinate a run.</summary>
     public required bool CanExec { get; init; }
 
-    /// <summary>The id that stands inside the database it takes for the current one.</summary>
+    /// <summary>The id stored in the participant's current database.</summary>
     public required Guid CurrentDbId { get; init; }
 
-    /// <summary>The id that stands inside the database it takes for the next one.</summary>
+    /// <summary>The id stored in the participant's next database.</summary>
     public required Guid NextDbId { get; init; }
 
-    /// <summary>When it started, by its clock.</summary>
+    /// <summary>When the participant started, by its own clock.</summary>
     public required DateTimeOffset StartedAt { get; init; }
 }

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Engine.Switchover;
 
 /// <summary>
-/// A participant: follows the log, does what <see cref="SwitchoverStateMachine"/> says, and answers. One with an executor can lead. Nothing
-/// it waits for keeps it from resuming its application: appending, pausing and executing run beside the reading of the log.
+/// A participant of a database move. It reads the message log, pauses and resumes its application, and replies. A participant with an
+/// executor can coordinate a run. Appending, pausing and executing run concurrently with reading, so none of them can delay a resume.
 /// </summary>
 public sealed class SwitchoverNode : IAsyncDisposable
 {
@@ -37,15 +37,15 @@ public sealed class SwitchoverNode : IAsyncDisposable
     private long _sentAt;
     private long _position;
 
-    /// <summary>Makes a participant that does nothing yet.</summary>
-    /// <param name="options">What it is.</param>
-    /// <param name="log">The log, in the current database.</param>
-    /// <param name="control">The row of the current database.</param>
-    /// <param name="application">What it pauses.</param>
-    /// <param name="executor">What it does as leader; null for one that cannot lead.</param>
-    /// <param name="timeProvider">Clock of all limits.</param>
-    /// <param name="logger">Where moves and failures are logged.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: limits that do not go together.</exception>
+    /// <summary>Creates a participant. It is inactive until <see cref="StartAsync"/>.</summary>
+    /// <param name="options">The participant's id, databases and limits.</param>
+    /// <param name="log">The message log in the current database.</param>
+    /// <param name="control">The move's state in the current database.</param>
+    /// <param name="application">The application to pause.</param>
+    /// <param name="executor">The work of the coordinator; null for a participant that cannot coordinate.</param>
+    /// <param name="timeProvider">The clock for all timeouts.</param>
+    /// <param name="logger">Receives state changes and failures.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the limits conflict.</exception>
     public SwitchoverNode(
         SwitchoverNodeOptions options, ISwitchoverLog log, ISwitchoverControl control, IPausable application, ISwitchoverExecutor? executor,
         TimeProvider timeProvider, ILogger<SwitchoverNode> logger)
@@ -63,10 +63,10 @@ public sealed class SwitchoverNode : IAsyncDisposable
         _outbox = new SwitchoverOutbox(log, _limits, IsStale, options.Id, timeProvider, logger);
     }
 
-    /// <summary>Its id.</summary>
+    /// <summary>The participant's id.</summary>
     public Guid Id => _options.Id;
 
-    /// <summary>What it knows now.</summary>
+    /// <summary>The state of the move, as far as this participant has read the log.</summary>
     public SwitchoverView View
     {
         get
@@ -78,7 +78,7 @@ public sealed class SwitchoverNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Begins to follow the log, and says so: a run that is under way is aborted by it.</summary>
+    /// <summary>Starts to read the log, and announces the participant. The announcement cancels a run that is in progress.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         _position = await _log.GetLastPositionAsync(cancellationToken).ConfigureAwait(false);
@@ -87,45 +87,46 @@ public sealed class SwitchoverNode : IAsyncDisposable
         _background = Task.WhenAll(Task.Run(ReadAsync, CancellationToken.None), Task.Run(BeatAsync, CancellationToken.None));
     }
 
-    /// <summary>Starts a run; returns when every participant that follows the log is bound to see it.</summary>
+    /// <summary>Starts a run. Returns when the message was read back from the log.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.SwitchoverNotReady"/>: not idle; <see cref="Reason.StepTimeout"/>.
+    /// <see cref="Reason.SwitchoverNotReady"/>: the move is not idle. <see cref="Reason.StepTimeout"/>: the message was not read back.
     /// </exception>
     public Task ExecuteAsync(CancellationToken cancellationToken)
     {
         var view = View;
         return view.State == SwitchoverState.Idle
             ? AppendAndSeeAsync(Message(SwitchoverMessageType.Execute, view.Current, null), cancellationToken)
-            : throw new PgClusterException(Reason.SwitchoverNotReady, $"cannot execute unless idle: the switchover is {view.State}.");
+            : throw new PgClusterException(Reason.SwitchoverNotReady, $"could not start the move: its state is {view.State}, not Idle");
     }
 
-    /// <summary>Ends whatever runs; returns when it was seen.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.StepTimeout"/>.</exception>
+    /// <summary>Cancels the run, if there is one. Returns when the message was read back from the log.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.StepTimeout"/>: the message was not read back.</exception>
     public Task CancelAsync(string why, CancellationToken cancellationToken) =>
         AppendAndSeeAsync(Message(SwitchoverMessageType.Cancel, Guid.Empty, SwitchoverMessageText.OfText(why)), cancellationToken);
 
     /// <summary>
-    /// Makes the switchover ready again: cancels, waits until a run that was under way has really stopped, and asks everybody to answer.
-    /// Idle when the leader has closed the count, see <see cref="WaitUntilAsync"/>.
+    /// Cancels a run in progress, waits until it has stopped, and asks all participants to register again. The move becomes idle when the
+    /// coordinator closes the registration; wait for that with <see cref="WaitUntilAsync"/>.
     /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StaleDatabase"/>: the pointer is flipped already; <see cref="Reason.LockHeld"/>: a migration runs;
-    /// <see cref="Reason.BlockedBySessions"/>: somebody executes still; <see cref="Reason.StepTimeout"/>.
+    /// <see cref="Reason.StaleDatabase"/>: the cutover is already committed. <see cref="Reason.LockHeld"/>: a schema migration is running.
+    /// <see cref="Reason.BlockedBySessions"/>: a run is still active. <see cref="Reason.StepTimeout"/>: a message was not read back.
     /// </exception>
     public async Task ResetAsync(CancellationToken cancellationToken)
     {
         // Asked first, so that a switchover that is done is not made unknown by the cancel.
         if (await _control.ReadPointerAsync(cancellationToken).ConfigureAwait(false) == SwitchoverPointer.UseNextDb)
         {
-            throw new PgClusterException(Reason.StaleDatabase, "cannot reset: switchover state is use_next_db.");
+            throw new PgClusterException(
+                Reason.StaleDatabase, "could not reset the move: the cutover is already committed (state use_next_db)");
         }
 
-        await CancelAsync("reset", cancellationToken).ConfigureAwait(false);
+        await CancelAsync("the move was reset", cancellationToken).ConfigureAwait(false);
         await _control.EndRunAsync(cancellationToken).ConfigureAwait(false);
         await AppendAndSeeAsync(Message(SwitchoverMessageType.Reset, Guid.Empty, null), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Returns the first view for which the condition holds.</summary>
+    /// <summary>Waits until <see cref="View"/> meets the condition, and returns it.</summary>
     public async Task<SwitchoverView> WaitUntilAsync(Func<SwitchoverView, bool> condition, CancellationToken cancellationToken)
     {
         while (true)
@@ -145,7 +146,7 @@ public sealed class SwitchoverNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Leaves: cancels a run that it takes part in, and resumes the application.</summary>
+    /// <summary>Stops the participant. Cancels a run that it takes part in, and resumes the application.</summary>
     public async ValueTask DisposeAsync()
     {
         lock (_sync)
@@ -157,7 +158,9 @@ public sealed class SwitchoverNode : IAsyncDisposable
 
             // Who has left must not be waited for.
             Take(
-                _view.IsRunning ? SwitchoverStateMachine.LoseTrack(_view, $"participant {Id} ended") : new(_view, [new CancelAndResume()]));
+                _view.IsRunning
+                    ? SwitchoverStateMachine.LoseTrack(_view, $"participant {Id} shut down")
+                    : new(_view, [new CancelAndResume()]));
             _disposed = true;
             _outbox.Complete();
         }
@@ -211,7 +214,9 @@ public sealed class SwitchoverNode : IAsyncDisposable
         {
             throw new PgClusterException(
                 Reason.StepTimeout,
-                $"{SwitchoverMessageText.NameOf(message.Type)} was appended but not read back within {_limits.ResetTimeout}.", exception);
+                $"could not read the {SwitchoverMessageText.NameOf(message.Type)} message back from the move's log "
+                + $"within {_limits.ResetTimeout}",
+                exception);
         }
         finally
         {
@@ -257,7 +262,7 @@ public sealed class SwitchoverNode : IAsyncDisposable
     {
         lock (_sync)
         {
-            Take(SwitchoverStateMachine.LoseTrack(_view, "messages are missing in the log"));
+            Take(SwitchoverStateMachine.LoseTrack(_view, "messages are missing from the move's log"));
         }
 
         _position = await _log.GetLastPositionAsync(_stop.Token).ConfigureAwait(false);
@@ -339,13 +344,13 @@ public sealed class SwitchoverNode : IAsyncDisposable
                 break;
             case StartSync sync:
                 _sentAt = _time.GetTimestamp();
-                Execute(sync.AckId, SwitchoverMessageType.Pause, "syncing", (status, token) => _executor!.SyncAsync(status, token));
+                Execute(sync.AckId, SwitchoverMessageType.Pause, "synchronization", (status, token) => _executor!.SyncAsync(status, token));
                 break;
             case StartExec exec:
-                Execute(exec.AckId, SwitchoverMessageType.Done, "executing", (status, token) => _executor!.ExecAsync(status, token));
+                Execute(exec.AckId, SwitchoverMessageType.Done, "the cutover", (status, token) => _executor!.ExecAsync(status, token));
                 break;
             default:
-                throw new InvalidOperationException($"No effect of this kind is known: {effect}");
+                throw new InvalidOperationException($"unknown effect: {effect}");
         }
     }
 

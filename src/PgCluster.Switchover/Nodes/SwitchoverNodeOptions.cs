@@ -1,66 +1,66 @@
 namespace PgCluster.Engine.Switchover;
 
-/// <summary>What a participant is.</summary>
+/// <summary>The options of a <see cref="SwitchoverNode"/>.</summary>
 public sealed record SwitchoverNodeOptions
 {
-    /// <summary>Its id, of this process alone: one that restarts is another.</summary>
+    /// <summary>The participant's id. Each process needs its own, and a new one after a restart.</summary>
     public required Guid Id { get; init; }
 
-    /// <summary>The id inside the current database.</summary>
+    /// <summary>The id stored in the current database.</summary>
     public required Guid CurrentDbId { get; init; }
 
-    /// <summary>The id inside the next database.</summary>
+    /// <summary>The id stored in the next database.</summary>
     public required Guid NextDbId { get; init; }
 
-    /// <summary>Limits, the same for all.</summary>
+    /// <summary>Timeouts and lock numbers. All participants must use the same values.</summary>
     public SwitchoverLimits Limits { get; init; } = new();
 }
 
-/// <summary>The row that says which database is in charge, for an operator.</summary>
+/// <summary>Access to the move's state in the current database, which records whether that database is active.</summary>
 public interface ISwitchoverControl
 {
-    /// <summary>What the current database says of itself.</summary>
+    /// <summary>Reads the state of the current database.</summary>
     Task<SwitchoverPointer> ReadPointerAsync(CancellationToken cancellationToken);
 
-    /// <summary>Waits until no run holds the executor's lock, then takes "in progress" back to idle.</summary>
+    /// <summary>Waits until no run holds the executor lock, and then changes the state from in progress to idle.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StaleDatabase"/>: the database is not in charge any more; <see cref="Reason.LockHeld"/>: a migration runs;
-    /// <see cref="Reason.BlockedBySessions"/>: somebody executes still.
+    /// <see cref="Reason.StaleDatabase"/>: the database is no longer active. <see cref="Reason.LockHeld"/>: a schema migration is running.
+    /// <see cref="Reason.BlockedBySessions"/>: a run is still active.
     /// </exception>
     Task EndRunAsync(CancellationToken cancellationToken);
 }
 
-/// <summary>What the leader does between the messages.</summary>
+/// <summary>The work that the coordinator of a run does.</summary>
 public interface ISwitchoverExecutor
 {
-    /// <summary>Copies and follows, while the application works, until little is left.</summary>
-    /// <param name="status">What it is doing, for everybody.</param>
-    /// <param name="cancellationToken">The run was cancelled.</param>
+    /// <summary>Copies rows and applies changes while the application runs, until the target has nearly caught up.</summary>
+    /// <param name="status">Receives progress texts, which are sent to all participants.</param>
+    /// <param name="cancellationToken">Cancelled when the run is cancelled.</param>
     Task SyncAsync(IProgress<string> status, CancellationToken cancellationToken);
 
-    /// <summary>Stops the world, brings over the rest and flips the pointer. All applications are paused.</summary>
-    /// <param name="status">What it is doing, for everybody.</param>
-    /// <param name="cancellationToken">The run was cancelled. Whether the pointer was flipped stands in the database.</param>
+    /// <summary>Blocks writes, applies the last changes and commits the cutover. All applications are paused meanwhile.</summary>
+    /// <param name="status">Receives progress texts, which are sent to all participants.</param>
+    /// <param name="cancellationToken">Cancelled with the run. The database records whether the cutover was committed.</param>
     Task ExecAsync(IProgress<string> status, CancellationToken cancellationToken);
 }
 
-/// <summary>The switchover's message log: one total order, without gaps, the same for every reader.</summary>
+/// <summary>The message log of a move. All readers see the messages in the same order, without gaps.</summary>
 public interface ISwitchoverLog
 {
-    /// <summary>The place of the newest message; 0 when there is none.</summary>
+    /// <summary>Returns the position of the newest message; 0 if there is none.</summary>
     Task<long> GetLastPositionAsync(CancellationToken cancellationToken);
 
-    /// <summary>The place of the newest reset; 0 when there is none. What is known of a switchover follows from there on.</summary>
+    /// <summary>Returns the position of the newest reset; 0 if there is none. The later messages determine the move's state.</summary>
     Task<long> GetLastResetAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Appends a message. One that is appended already, by its id, is not appended again, so that a lost answer can be asked for again.
+    /// Appends a message, unless the log already has one with the same id. A call whose result was lost can therefore be repeated.
     /// </summary>
     Task AppendAsync(SwitchoverMessage message, CancellationToken cancellationToken);
 
-    /// <summary>The messages after a place, in order, at most <see cref="SwitchoverLimits.LogBatch"/> of them.</summary>
+    /// <summary>Returns the messages after a position, in order, and at most <see cref="SwitchoverLimits.LogBatch"/> of them.</summary>
     Task<IReadOnlyList<SwitchoverMessage>> ReadAsync(long after, CancellationToken cancellationToken);
 
-    /// <summary>Returns when there may be something new, at the latest after <see cref="SwitchoverLimits.PollInterval"/>.</summary>
+    /// <summary>Returns when there may be a new message, at the latest after <see cref="SwitchoverLimits.PollInterval"/>.</summary>
     Task WaitAsync(CancellationToken cancellationToken);
 }

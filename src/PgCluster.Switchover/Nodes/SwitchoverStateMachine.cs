@@ -36,12 +36,15 @@ internal static class SwitchoverStateMachine
             view with
             {
                 State = SwitchoverState.Unknown,
-                LastError = view.Leader is null ? "reset failed: no participant can execute" : "reset failed: its leader fell silent",
+                LastError = view.Leader is null
+                    ? "reset failed: no participant can run the move"
+                    : "reset failed: the client that runs the move stopped responding",
             },
             [new CancelAndResume()]),
-        SwitchoverTimer.Silence when view.IsRunning && token == view.Heard => Abort(view, "the leader fell silent"),
+        SwitchoverTimer.Silence when view.IsRunning && token == view.Heard =>
+            Abort(view, "the client that runs the move stopped responding"),
         SwitchoverTimer.Pausing when view.State == SwitchoverState.Pausing && view.Leader == self && token == view.Current =>
-            Abort(view, $"not paused in time: {string.Join(", ", view.Nodes.Keys.Except(view.Paused))}"),
+            Abort(view, $"these participants did not pause in time: {string.Join(", ", view.Nodes.Keys.Except(view.Paused))}"),
         _ => new(view, []),
     };
 
@@ -65,7 +68,7 @@ internal static class SwitchoverStateMachine
                 view with
                 {
                     State = SwitchoverState.Unknown,
-                    LastError = SwitchoverMessageText.ToText(message.Data) ?? "an error that cannot be read"
+                    LastError = SwitchoverMessageText.ToText(message.Data) ?? "a participant reported an error without a readable message"
                 },
                 [new CancelAndResume()]),
             (_, SwitchoverMessageType.Status) => message.AckId != view.Current ? new(view, []) : new(
@@ -95,7 +98,7 @@ internal static class SwitchoverStateMachine
         // Left out, it would neither be waited for nor paused, and would write on: better no run at all.
         if (SwitchoverMessageText.ToNode(message.Data) is not { } node)
         {
-            return Abort(view, $"malformed hello from {message.Node}");
+            return Abort(view, $"participant {message.Node} sent a malformed hello message");
         }
 
         var leads = view.Leader is null && node.CanExec;
@@ -114,7 +117,7 @@ internal static class SwitchoverStateMachine
     }
 
     private static SwitchoverTransition Unexpected(SwitchoverView view, SwitchoverMessage message) => Abort(
-        view, $"unexpected or invalid message: {SwitchoverMessageText.NameOf(message.Type)} from {message.Node} while {view.State}");
+        view, $"unexpected {SwitchoverMessageText.NameOf(message.Type)} message from participant {message.Node} in state {view.State}");
 
     private static SwitchoverTransition Abort(SwitchoverView view, string why) => view.State == SwitchoverState.Unknown
         ? new(view, [new CancelAndResume()])

@@ -2,41 +2,41 @@ using System.Collections.Immutable;
 
 namespace PgCluster.Engine.Switchover;
 
-/// <summary>All that a participant knows of the switchover: what the log says, folded message by message.</summary>
+/// <summary>The state of a move, as a participant derives it from the message log.</summary>
 public sealed record SwitchoverView
 {
-    /// <summary>What is known before the first message.</summary>
+    /// <summary>The view before the first message.</summary>
     public static SwitchoverView Initial { get; } = new();
 
-    /// <summary>Where the switchover stands.</summary>
+    /// <summary>The phase of the move.</summary>
     public SwitchoverState State { get; init; }
 
-    /// <summary>The message that the next one has to answer.</summary>
+    /// <summary>The id of the message that the next message must reply to.</summary>
     public Guid Current { get; init; }
 
-    /// <summary>The reset that everything since belongs to; the nil id before the first.</summary>
+    /// <summary>The id of the newest reset message; <see cref="Guid.Empty"/> before the first.</summary>
     public Guid Reset { get; init; }
 
-    /// <summary>The message whose silence timer runs: the last one that counted as a sign of life.</summary>
+    /// <summary>The id of the newest message that counted as a heartbeat. Timeouts are measured from it.</summary>
     public Guid Heard { get; init; }
 
-    /// <summary>Who leads; null before a participant that can has answered.</summary>
+    /// <summary>The coordinator of the run; null until a participant that can coordinate has registered.</summary>
     public Guid? Leader { get; init; }
 
-    /// <summary>Who answered the last reset.</summary>
+    /// <summary>The participants that replied to the newest reset.</summary>
     public ImmutableSortedDictionary<Guid, SwitchoverNodeData> Nodes { get; init; } =
         ImmutableSortedDictionary<Guid, SwitchoverNodeData>.Empty;
 
-    /// <summary>Whose application is paused in this run.</summary>
+    /// <summary>The participants that have paused their application in this run.</summary>
     public ImmutableHashSet<Guid> Paused { get; init; } = [];
 
-    /// <summary>What the leader said last; empty when nothing.</summary>
+    /// <summary>The coordinator's newest status text; empty if there is none.</summary>
     public string LastStatus { get; init; } = "";
 
-    /// <summary>Why the last run ended without success; empty when none did since the last reset.</summary>
+    /// <summary>Why the last run failed; empty if no run has failed since the newest reset.</summary>
     public string LastError { get; init; } = "";
 
-    /// <summary>True while a leader has to show that it lives.</summary>
+    /// <summary>True while a run is in progress. The coordinator must send heartbeats during that time.</summary>
     public bool IsRunning => State is SwitchoverState.Syncing or SwitchoverState.Pausing or SwitchoverState.Executing;
 }
 

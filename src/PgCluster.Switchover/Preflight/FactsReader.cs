@@ -225,7 +225,7 @@ internal static class FactsReader
             return facts with
             {
                 Problem = DatabaseProblem.Unreachable,
-                ProblemText = Invariant($"it could not be read within {CatalogBudget.TotalSeconds:0} s")
+                ProblemText = Invariant($"could not read the system catalogs within {CatalogBudget.TotalSeconds:0} s")
             };
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or SocketException)

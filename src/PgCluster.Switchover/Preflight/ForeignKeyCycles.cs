@@ -21,7 +21,7 @@ internal static class ForeignKeyCycles
                         .OrderBy(t => t.ToString(), StringComparer.Ordinal),
                 ];
                 named.UnionWith(together);
-                cycles.Add(together.Length == 1 ? $"{table} (itself)" : string.Join(" - ", together));
+                cycles.Add(together.Length == 1 ? $"{table} (self-referencing)" : string.Join(" - ", together));
             }
         }
 

@@ -29,17 +29,19 @@ internal static partial class SchemaTrial
 
             using var schema = new SchemaTransfer(databases, options, null, time);
             return Judge(
-                await SwitchoverSession.GuardAsync("Trying the schema", () => schema.TryAsync(limit.Token)).ConfigureAwait(false), options);
+                await SwitchoverSession.GuardAsync("the trial restore of the schema", () => schema.TryAsync(limit.Token))
+                    .ConfigureAwait(false),
+                options);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return Untried(name, Invariant($"it took more than {Budget.TotalSeconds} s"));
+            return Untried(name, Invariant($"the check took more than {Budget.TotalSeconds} s"));
         }
         catch (PgClusterException e)
         {
             return e.Reason == Reason.MissingProgram
                 ? Untried(name, e.Message)
-                : new(name, CheckStatus.Failed, e.Message, "correct that, and run the check again");
+                : new(name, CheckStatus.Failed, e.Message, "correct the error, then run Test-PgSwitchover again");
         }
     }
 
@@ -48,7 +50,7 @@ internal static partial class SchemaTrial
     {
         if (said is null)
         {
-            return new(Name, CheckStatus.Passed, "the target accepted the schema in a transaction that was rolled back");
+            return new(Name, CheckStatus.Passed, "a trial restore of the schema on the target succeeded and was rolled back");
         }
 
         // Only the first line of the statement: the options of a user mapping follow on the next.
@@ -58,21 +60,24 @@ internal static partial class SchemaTrial
             : error.Groups["text"].Value + (statement.Success ? $" ({statement.Groups[1].Value.Trim()})" : "");
         return error?.Groups["state"].Value switch
         {
-            PostgresErrorCodes.OutOfMemory => Untried(Name, "the target has no room for the locks of the whole schema in one transaction"),
+            PostgresErrorCodes.OutOfMemory =>
+                Untried(Name, "max_locks_per_transaction on the target is too low to restore the whole schema in one transaction"),
             PostgresErrorCodes.InsufficientPrivilege when !options.NoOwner =>
-                Refused("use -NoOwner to give all objects to the target's role, or grant that role what it lacks"),
+                Refused("grant the target's role the missing privilege, or use -NoOwner so that this role owns all objects"),
             PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.UndefinedObject =>
                 Refused(
-                    "create that object on the target if it is not moved; otherwise break its dependency cycle, "
-                        + "which pg_dump cannot order"),
-            _ => Refused("correct that on either side, or bring the schema over yourself and leave -CopySchema out"),
+                    "if the missing object is not part of the move, create it on the target; "
+                    + "otherwise remove its circular dependency, which pg_dump cannot resolve"),
+            _ => Refused("correct the error on the source or the target, or restore the schema yourself and omit -CopySchema"),
         };
 
-        PreflightCheck Refused(string remedy) => new(Name, CheckStatus.Failed, $"the target refuses the schema: {evidence}", remedy);
+        PreflightCheck Refused(string remedy) =>
+            new(Name, CheckStatus.Failed, $"could not restore the schema on the target: {evidence}", remedy);
     }
 
     private static PreflightCheck Untried(string name, string why) =>
-        new(name, CheckStatus.Warning, $"the schema could not be tried: {why}", "the run finds the same errors, but later");
+        new(name, CheckStatus.Warning, $"could not check the schema in advance: {why}",
+            "you can start the move; it reports any schema error before the cutover");
 
     // The words for the severity may be translated.
     [GeneratedRegex(@"^psql:.*?:\d+: \w+: +(?<state>(?!00|01)[0-9A-Z]{5}): (?<text>.*)$", RegexOptions.Multiline)]

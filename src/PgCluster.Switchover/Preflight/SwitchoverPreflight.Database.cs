@@ -3,7 +3,7 @@ namespace PgCluster.Switchover;
 // What a database is besides its rows, and what has become of it since a run began.
 internal static partial class SwitchoverPreflight
 {
-    private const string OwnPath = "ALTER FUNCTION … SET search_path on the functions they call";
+    private const string OwnPath = "run ALTER FUNCTION … SET search_path on the functions that they call";
 
     /// <summary>Whether a rollback would lose rows of what migrations have made since the flip.</summary>
     /// <param name="inCharge">The database that is to be left.</param>
@@ -12,31 +12,34 @@ internal static partial class SwitchoverPreflight
     public static IReadOnlyList<PreflightCheck> OfWayBack(SwitchoverCatalog inCharge, SwitchoverCatalog old, IReadOnlySet<uint> followed) =>
     [
         Some("WayBackTables", CheckStatus.Failed, [.. inCharge.Tables.Where(t => !followed.Contains(t.Oid)).Select(t => $"{t.Name}")],
-            "tables whose changes have not been kept since the flip",
-            "save their rows and drop them, or move the application by a switchover of its own"),
+            "tables whose changes since the cutover were not recorded, so that a rollback would lose them",
+            "save their rows and drop them, or return to the old database with a new move"),
         Some("WayBackSchema", CheckStatus.Failed, Texts(SchemaComparison.Compare(inCharge, old).Where(
             d => d is { Refuses: true, Target: "", What: "table" or "column" or "sequence" })),
-            "the database that was left, which is the target now, has no place for these", "make the same change there, or take it back"),
+            "objects that are missing in the old database, which is the target of the rollback",
+            "apply the same schema change to the old database, or revert it in the active one"),
     ];
 
     private static PreflightCheck Roles(SwitchoverFacts facts, SwitchoverOptions options) => !options.CopyRoles
         ? Some("Roles", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning,
             [.. (options.NoOwner ? facts.Source.Grantees : facts.Source.UsedRoles).Except(facts.Target.Roles)],
-            "roles that own or use what is moved and do not exist on the target",
-            "use CopyRoles, or CREATE ROLE on the target; with NoOwner no owner is needed")
+            "roles that own moved objects or have privileges on them, and do not exist on the target",
+            "create the roles on the target, or use -CopyRoles; with -NoOwner, roles that only own objects are not needed")
         : facts.RoleProblem is { } problem
-            ? Fail("Roles", problem, "connect as a superuser, or make that role on the target yourself")
+            ? Fail("Roles", problem, "connect to the target as a superuser, or create the role there yourself")
             : Some("Roles", CheckStatus.Warning, RoleTransfer.Missing(facts.Source.Roles, facts.Target.Roles),
-                $"roles that will be made on the target's "
-                    + $"server{(facts.Source.Superuser ? "" : ", without their passwords, which only a superuser can read")}",
-                facts.Source.Superuser ? "see that they are wanted there" : "make those that log in yourself before the run");
+                "roles that will be created on the target server"
+                + (facts.Source.Superuser ? "" : " without their passwords, which only a superuser can read"),
+                facts.Source.Superuser
+                    ? "check that these roles should exist on the target server"
+                    : "create the login roles with their passwords before the move");
 
     private static IEnumerable<PreflightCheck> DatabaseChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         var (source, target) = (facts.Source, facts.Target);
         yield return facts.Resumes && source.Changes is { } changes
             ? Some("SchemaChanges", changes.NeedsReset ? CheckStatus.Failed : CheckStatus.Warning, changes.Names,
-                "changes of the source's schema since the interrupted run began", changes.Remedy) with { Reason = Reason.SchemaChanged }
+                "schema changes on the source since the interrupted move started", changes.Remedy) with { Reason = Reason.SchemaChanged }
             : Pass("SchemaChanges", "none");
 
         var made = options.CopyRoles ? RoleTransfer.Missing(source.Roles, target.Roles) : [];
@@ -46,38 +49,38 @@ internal static partial class SwitchoverPreflight
                 .Where(s => s.IsWantedBy(options) && !made.Any(s.HoldsEverywhereFor)
                     && !(brings && target.Superuser && s.IsBroughtTo(target.Settings)))
                 .Select(s => s.Name)],
-            "settings and rights of the source's database that the target lacks or has otherwise"
-                + (brings && !target.Superuser ? $"; the run sets only those that {target.User} may" : ""),
-            @"set them on the target where the application needs them: \drds and \l+ in psql show them");
+            "database settings and privileges of the source that are missing or different on the target"
+            + (brings && !target.Superuser ? $", and are copied only if role {target.User} may set them" : ""),
+            @"set them on the target if the application needs them; \drds and \l+ in psql show them");
         yield return Some("Passwords", CheckStatus.Warning,
             [
                 .. source.Logins.Where(l => l.Key != target.User && target.Logins.GetValueOrDefault(l.Key, l.Value) != l.Value)
                     .Select(l => l.Key)
             ],
-            "roles that have another password on the target, or the same with another salt: their clients may be refused after the flip",
-            "ALTER ROLE … PASSWORD on the target, with the source's rolpassword of pg_authid");
+            "roles whose password or password salt differs on the target, so that logins may fail after the cutover",
+            "run ALTER ROLE … PASSWORD on the target with the value of pg_authid.rolpassword from the source");
         yield return Some(
             "IndexExpressions", CheckStatus.Failed, [.. source.PathBound.Where(e => e.IsIndex && options.CopySchema).Select(e => e.Text)],
             "indexes that cannot be built with the empty search_path of pg_restore", OwnPath);
         yield return facts.Orphans.Found.Count > 0
             ? Some("Orphans", CheckStatus.Failed, facts.Orphans.Found,
-                "foreign keys with rows that have no parent, so that the target would refuse them",
-                "add the parents or delete the rows on the source, or make the foreign keys anew as NOT VALID") with
+                "foreign keys that existing rows violate, so that they cannot be created on the target",
+                "on the source, add the referenced rows, delete the violating rows, or re-create the foreign keys as NOT VALID") with
                 {
                     Reason = Reason.DataRejected
                 }
             : Some("Orphans", CheckStatus.Warning, facts.Orphans.Unchecked,
-                "foreign keys whose rows could not be checked in time; the target checks them after the copy",
-                "if it refuses one, correct the rows on the source and start again: the copy is kept");
+                "foreign keys that could not be checked in advance and are validated on the target after the copy",
+                "if the validation fails, correct the rows on the source and run Start-PgSwitchover again; copied rows are kept");
         var sameVersions = source.Extensions.All(
             e => e.Value == (target.Extensions.GetValueOrDefault(e.Key) ?? target.AvailableExtensions.GetValueOrDefault(e.Key)));
         yield return Some("ExtensionTables", CheckStatus.Warning,
             [.. source.Catalog.Tables.Where(t => t.OfExtension && !sameVersions).Select(t => $"{t.Name}")],
-            "tables of extensions get the source's rows, in place of those that another version on the target brings",
-            "exclude them to keep the target's rows");
+            "extension tables whose rows will be replaced with the source's, although extension versions differ on the target",
+            "use -ExcludeTable to keep the target's rows");
         yield return Some("MutableChecks", CheckStatus.Warning, source.MutableChecks,
-            "checks whose functions may read other tables: their rows are copied last, and have to pass them again",
-            "if the target refuses a row, correct it on the source, or drop the check until the switchover is over");
+            "check constraints that call functions that are not immutable, and may reject rows during the copy",
+            "if the target rejects a row, correct it on the source, or drop the constraint until the move is finished");
         yield return Locks(source, target);
     }
 
@@ -93,10 +96,8 @@ internal static partial class SwitchoverPreflight
                 .. new[] { source, target }.Where(side => needed > side.LockRoom)
                     .Select(side => Invariant($"{side.Address} ({side.LockRoom})"))
             ],
-            Invariant($"servers with room for fewer than the {needed} locks that {source.Catalog.Tables.Count} tables may take in ")
-                + Invariant($"one transaction"),
-            Invariant($"raise max_locks_per_transaction until it, times max_connections, is at least {needed}, ")
-                + Invariant($"or twice that from PostgreSQL 19 on")
-                + " (needs a restart)");
+            Invariant($"servers whose lock table is smaller than the {needed} locks that {source.Catalog.Tables.Count} tables may need"),
+            Invariant($"raise max_locks_per_transaction so that its product with max_connections is at least {needed} ")
+            + "(twice that on PostgreSQL 19 and later), and restart the server");
     }
 }

@@ -16,12 +16,12 @@ internal static partial class SwitchoverPreflight
 
         yield return Some(
             "LogicalUnlogged", CheckStatus.Failed, [.. facts.Source.Catalog.Tables.Where(t => t.Unlogged).Select(t => $"{t.Name}")],
-            "unlogged tables, which logical replication does not carry",
-            "exclude them, ALTER TABLE … SET LOGGED, or use the changelog engine");
+            "unlogged tables, which logical replication does not replicate",
+            "run ALTER TABLE … SET LOGGED, exclude them with -ExcludeTable, or use -Engine Changelog");
         yield return Some(
             "LogicalKeys", CheckStatus.Warning, [.. facts.Source.Catalog.Tables.Where(WithoutIdentity).Select(t => $"{t.Name}")],
-            "tables without a replica identity get REPLICA IDENTITY FULL: each update and delete searches the whole table on the target",
-            "give them a primary key, or REPLICA IDENTITY USING INDEX with a unique index, or exclude them");
+            "tables without a replica identity, which get REPLICA IDENTITY FULL and are scanned on the target for each update or delete",
+            "add a primary key, set REPLICA IDENTITY USING INDEX, or exclude them with -ExcludeTable");
         yield return Ownership("LogicalOwnership", facts.Source);
         if (options.WayBack)
         {
@@ -41,21 +41,21 @@ internal static partial class SwitchoverPreflight
                     t => t.CopiedColumns.Where(c => facts.Source.UncomparableTypes.Contains(c.Type))
                         .Select(c => $"{t.Name}.{c.Name} ({c.Type})"))
             ],
-            "columns that cannot be compared, in tables without a key: the first update or delete would stop replication",
-            "give the tables a primary key, or exclude them");
+            "columns without an equality operator in tables without a key, where the first update or delete would stop replication",
+            "add a primary key to each table, or exclude it with -ExcludeTable");
         yield return Some("LogicalGenerated", CheckStatus.Failed,
             facts.Source.Major >= 18 || (options.WayBack && facts.Target.Major >= 18) ? [.. tables.SelectMany(GeneratedIdentity)] : [],
-            "generated columns in a replica identity: from PostgreSQL 18 on the application's updates and deletes would be refused",
-            "give the tables a primary key of other columns and REPLICA IDENTITY DEFAULT, or exclude them");
+            "generated columns in a replica identity, for which PostgreSQL 18 and later reject updates and deletes of published tables",
+            "add a primary key on other columns and set REPLICA IDENTITY DEFAULT, or exclude the tables with -ExcludeTable");
         yield return Some("LogicalExpressions", CheckStatus.Failed, [.. facts.Source.PathBound.Select(e => e.Text)],
-            "expressions that fail with the empty search_path of replication's workers", OwnPath);
+            "expressions that fail with the empty search_path of logical replication workers", OwnPath);
         yield return Some("LogicalSlotLimits", CheckStatus.Warning,
             [
                 .. facts.Source.SlotLimits.Select(l => $"{l} on the source"),
                 .. facts.Target.SlotLimits.Where(_ => options.WayBack).Select(l => $"{l} on the target")
             ],
-            "nobody reads the run's slot while rows are copied or compared, and beyond these limits the server gives it up",
-            "raise them for as long as the run takes");
+            "settings that can invalidate the move's replication slot, which is inactive while rows are copied or compared",
+            "raise or disable these limits for the duration of the move");
     }
 
     private static IEnumerable<string> GeneratedIdentity(SwitchoverTable table) =>
@@ -65,22 +65,23 @@ internal static partial class SwitchoverPreflight
     private static PreflightCheck Route(string name, DatabaseFacts subscriber, DatabaseFacts publisher, string option)
     {
         var password = subscriber.Superuser
-            ? "a password in the URI or in that server's own password file"
-            : $"a password: {subscriber.User} is no superuser, so it has to be given here, and {publisher.Address} has to ask for it";
+            ? "the password (in the URI, or in the password file of the subscribing server)"
+            : $"the password (role {subscriber.User} is not a superuser, so it must supply one and {publisher.Address} must require it)";
         return subscriber.SubscriptionProblem switch
         {
             null => Warn(
-                name, $"whether the server of {subscriber.Address} reaches {publisher.Address} could not be tried",
-                "see to the other checks first"),
-            "" => Pass(name, $"the server of {subscriber.Address} reaches {publisher.Address}"),
+                name, $"could not test whether the server of {subscriber.Address} can subscribe to {publisher.Address}",
+                "resolve the other checks first"),
+            "" => Pass(name, $"the server of {subscriber.Address} can subscribe to {publisher.Address}"),
             var problem => Fail(name, $"the server of {subscriber.Address} cannot subscribe to {publisher.Address}: {problem}",
-                $"see to network, pg_hba.conf and {password}; or give {option}, or use the changelog engine"),
+                $"check the network, pg_hba.conf and {password}; or specify -{option}, or use -Engine Changelog"),
         };
     }
 
     private static PreflightCheck Ownership(string name, DatabaseFacts side) =>
         Some(name, CheckStatus.Failed, side.Superuser ? [] : side.NotOwned,
-            $"tables that {side.User} does not own and so cannot publish", "connect as their owner, as a member of it, or as a superuser");
+            $"tables that role {side.User} cannot publish, because it does not own them",
+            "connect as their owner, a member of the owning role, or a superuser");
 
     private static bool WithoutIdentity(SwitchoverTable table) =>
         table.ReplicaIdentity == 'n' || (table.ReplicaIdentity != 'f' && table.Key.Count == 0);
@@ -90,32 +91,33 @@ internal static partial class SwitchoverPreflight
         List<string> missing = [];
         if (!side.CanDecode)
         {
-            missing.Add($"wal_level is {side.WalLevel}, not logical (needs a restart)");
+            missing.Add($"wal_level is {side.WalLevel}, but must be logical (requires a restart)");
         }
 
         if (side.MaxSlots - side.UsedSlots < slots)
         {
-            missing.Add(Invariant($"{side.UsedSlots} of {side.MaxSlots} max_replication_slots are used, {slots} more are needed"));
+            missing.Add(
+                Invariant($"{side.UsedSlots} of {side.MaxSlots} max_replication_slots are in use, and {slots} free slots are needed"));
         }
 
         if (side.MaxSenders - side.UsedSenders < 1)
         {
-            missing.Add(Invariant($"{side.UsedSenders} of {side.MaxSenders} max_wal_senders are used"));
+            missing.Add(Invariant($"{side.UsedSenders} of {side.MaxSenders} max_wal_senders are in use"));
         }
 
         if (!side.Superuser && !side.Replication)
         {
-            missing.Add($"{side.User} has no REPLICATION");
+            missing.Add($"role {side.User} lacks the REPLICATION attribute");
         }
 
         if (!side.CanCreate)
         {
-            missing.Add($"{side.User} may not CREATE a publication in the database");
+            missing.Add($"role {side.User} lacks the CREATE privilege on the database, which a publication requires");
         }
 
         return Needs(name, side, missing,
-            Invariant($"wal_level {side.WalLevel}, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL ")
-                + Invariant($"senders free"));
+            Invariant($"wal_level is {side.WalLevel}; {side.MaxSlots - side.UsedSlots} slots ")
+            + Invariant($"and {side.MaxSenders - side.UsedSenders} WAL senders are free"));
     }
 
     private static PreflightCheck Subscriber(string name, DatabaseFacts side, DatabaseFacts publisher)
@@ -123,35 +125,39 @@ internal static partial class SwitchoverPreflight
         List<string> missing = [];
         if (side.MaxApplyWorkers < 1 || side.MaxWorkers < 1)
         {
-            missing.Add(Invariant($"max_logical_replication_workers is {side.MaxApplyWorkers} and max_worker_processes {side.MaxWorkers}"));
+            missing.Add(
+                Invariant($"max_logical_replication_workers ({side.MaxApplyWorkers}) and max_worker_processes ({side.MaxWorkers}) ")
+                + "must both be at least 1");
         }
 
         if (side.UsedApplyWorkers > 0 && side.UsedApplyWorkers >= side.MaxApplyWorkers)
         {
             missing.Add(
-                Invariant($"subscriptions take all {side.MaxApplyWorkers} max_logical_replication_workers (a switchover has one until it ")
-                    + Invariant($"is completed or reset)"));
+                Invariant($"all {side.MaxApplyWorkers} max_logical_replication_workers are in use ")
+                + "(a database move uses one until it is completed or reset)");
         }
 
         // A subscription keeps its place in a replication origin.
         if (side.MaxOrigins < 1)
         {
             missing.Add(
-                "there is no room for a replication origin: max_replication_slots, from 18 on max_active_replication_origins, is 0");
+                "no replication origin is available: max_replication_slots (max_active_replication_origins from PostgreSQL 18 on) is 0");
         }
 
         if (!side.MaySubscribe)
         {
             missing.Add(side.Major >= 16
-                ? $"{side.User} is no superuser, or lacks pg_create_subscription or CREATE on the database"
-                : $"{side.User} is no superuser, which a subscription needs before PostgreSQL 16");
+                ? $"role {side.User} must be a superuser, or have pg_create_subscription and CREATE on the database"
+                : $"role {side.User} must be a superuser to create a subscription before PostgreSQL 16");
         }
 
         return Needs(
-            name, side, missing, Invariant($"{side.MaxApplyWorkers} apply workers, and {side.User} may subscribe to {publisher.Address}"));
+            name, side, missing,
+            Invariant(
+                $"max_logical_replication_workers is {side.MaxApplyWorkers}, and role {side.User} may subscribe to {publisher.Address}"));
     }
 
     private static PreflightCheck Needs(string name, DatabaseFacts side, List<string> missing, string evidence) => missing.Count > 0
-        ? Fail(name, $"{side.Address}: {string.Join("; ", missing)}", "change that, or use the changelog engine")
+        ? Fail(name, $"{side.Address}: {string.Join("; ", missing)}", "change these settings or privileges, or use -Engine Changelog")
         : Pass(name, $"{side.Address}: {evidence}");
 }

@@ -11,9 +11,8 @@ internal static partial class SwitchoverPreflight
             nameof(SwitchoverRisk.AllTablePublications),
             sides.Any(s => s is { AllTablePublications.Count: > 0, HasSubscribers: true }) ? CheckStatus.Failed : CheckStatus.Warning,
             [.. sides.SelectMany(s => s.AllTablePublications.Select(p => $"{p} in {s.Address}"))],
-            $"publications FOR ALL TABLES would publish the tables of schema {CatalogReader.OwnSchema}, and a subscriber that "
-                + $"lacks them stops",
-            "drop each publication and create it again FOR TABLE … or FOR TABLES IN SCHEMA …, in one transaction");
+            $"publications FOR ALL TABLES, which would also publish schema {CatalogReader.OwnSchema} and stop every subscriber without it",
+            "in one transaction, drop each publication and re-create it FOR TABLE … or FOR TABLES IN SCHEMA …");
         return UnlessAccepted(check, SwitchoverRisk.AllTablePublications, options);
     }
 
@@ -30,13 +29,14 @@ internal static partial class SwitchoverPreflight
         yield return AllTablePublications(facts, options);
         yield return Exclusions(source);
         yield return Some(
-            "MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are filled once, after the copy",
-            "REFRESH MATERIALIZED VIEW on the target after the flip where they have to be newer");
-        yield return Some("ForeignTables", CheckStatus.Warning, source.ForeignTables, "foreign tables: their rows stay where they are",
-            "see that the target's server reaches them");
+            "MaterializedViews", CheckStatus.Warning, source.MaterializedViews,
+            "materialized views, which are refreshed only once on the target, after the initial copy",
+            "if they must be current, run REFRESH MATERIALIZED VIEW on the target after the cutover");
+        yield return Some("ForeignTables", CheckStatus.Warning, source.ForeignTables, "foreign tables, whose rows are not copied",
+            "check that the target server can reach their foreign servers");
         yield return Some("OidColumns", CheckStatus.Warning, source.OidColumns,
-            "columns that may hold oids of the source's objects, which are others on the target",
-            "large objects keep their oids, and reg* types are carried by name; check the other columns");
+            "columns that may contain OIDs, which refer to different objects on the target",
+            "check the oid columns; large objects keep their OIDs, and reg* types are copied by name");
         yield return EventTriggerCheck("SourceEventTriggers", source);
         yield return EventTriggerCheck("TargetEventTriggers", target);
         yield return Muted("TargetTriggers", target);
@@ -46,11 +46,11 @@ internal static partial class SwitchoverPreflight
         }
 
         yield return Some("Tablespaces", CheckStatus.Warning, options.CopySchema ? source.Tablespaces : [],
-            "tablespaces of the source are not brought over: all lies in the default one",
-            "move tables afterwards, or bring the schema over yourself");
+            "tablespaces that are not copied, whose tables are created in the target's default tablespace",
+            "change the tables' tablespace after the move, or restore the schema yourself");
         yield return Some(
-            "Publications", CheckStatus.Warning, source.Publications, "publications and subscriptions of the source are not brought over",
-            "create them on the target after the switchover");
+            "Publications", CheckStatus.Warning, source.Publications, "publications and subscriptions, which are not copied",
+            "create them on the target after the cutover");
         foreach (var check in ForeignKeys(source))
         {
             yield return check;
@@ -63,32 +63,33 @@ internal static partial class SwitchoverPreflight
         var objects = Invariant($"{source.LargeObjects}{(source.LargeObjects >= 1_000_000 ? " or more" : "")} large objects");
         return source.LargeObjects == 0 ? Pass(Name, "none")
             : options.Schemas.Count > 0
-                ? Fail(Name, $"{objects} belong to no schema, and a move of chosen schemas does not carry them", "move the whole database")
-            : source.Superuser ? Pass(Name, $"{objects} are carried")
+                ? Fail(Name, $"the source has {objects}, which a move with -Schema does not copy", "move the whole database")
+            : source.Superuser ? Pass(Name, $"{objects} will be copied")
             : Fail(
                 Name,
-                $"of {objects}, only those that {source.User} can read are carried, and the old database would continue to take "
-                    + $"writes to them",
+                $"the source has {objects}; only those that role {source.User} can read would be copied, "
+                + "and the old database would still accept writes to them",
                 "connect to the source as a superuser");
     }
 
     private static PreflightCheck SubscriptionCheck(DatabaseFacts source) => source.ForeignSubscriptions.Count > 0
         ? Some(nameof(SwitchoverRisk.Subscriptions), CheckStatus.Failed, source.ForeignSubscriptions,
-            $"subscriptions that {source.User} cannot disable would continue to write to the old database", "disable them before the run")
+            $"subscriptions that role {source.User} cannot disable, and that would continue to write to the old database",
+            "disable them before you start the move")
         : Some(nameof(SwitchoverRisk.Subscriptions), CheckStatus.Warning, source.Subscriptions,
-            "subscriptions are disabled before the cutover, and the target gets no more of their rows",
-            "afterwards create each on the target with the same slot; step prepare reports slot and position");
+            "subscriptions that are disabled before the cutover, so that their changes no longer reach the target",
+            "after the cutover, create each on the target with the same slot; the step prepare reports the slot and its position");
 
     private static PreflightCheck EventTriggerCheck(string name, DatabaseFacts side) => Some(name, CheckStatus.Warning, side.EventTriggers,
-        $"event triggers of {side.Address} fire when the move creates or drops its own objects",
+        $"event triggers in {side.Address} that fire when the move creates or drops its own objects",
         side.CanSetReplicationRole
-            ? "ALTER EVENT TRIGGER … ENABLE, in place of ALWAYS or REPLICA, keeps them from that"
-            : $"let {side.User} set session_replication_role, or disable them until the move is complete");
+            ? "to prevent this, run ALTER EVENT TRIGGER … ENABLE without ALWAYS or REPLICA"
+            : $"allow role {side.User} to set session_replication_role, or disable the triggers until the move is complete");
 
     private static PreflightCheck Exclusions(DatabaseFacts source) => source.UnmatchedExclusions.Count > 0
-        ? Some("ExcludedTables", CheckStatus.Failed, source.UnmatchedExclusions, "patterns that match no table or sequence of the source",
-            "write each as schema.table, with * and ? as wildcards") with { Reason = Reason.InvalidArgument }
+        ? Some("ExcludedTables", CheckStatus.Failed, source.UnmatchedExclusions, "-ExcludeTable patterns that match no table or sequence",
+            "write each pattern as schema.table, with * and ? as wildcards") with { Reason = Reason.InvalidArgument }
         : Some(
-            "ExcludedTables", CheckStatus.Warning, source.Excluded, "tables and sequences whose content is not moved",
-            "see that this is meant");
+            "ExcludedTables", CheckStatus.Warning, source.Excluded, "excluded tables and sequences, whose contents are not copied",
+            "check that these exclusions are intended");
 }

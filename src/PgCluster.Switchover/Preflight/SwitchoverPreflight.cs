@@ -66,14 +66,14 @@ internal static partial class SwitchoverPreflight
     {
         if (asked != SwitchoverEngine.Auto)
         {
-            return (asked, ["it was asked for"]);
+            return (asked, ["the engine was selected with -Engine"]);
         }
 
         string[] against = [.. logical.Where(c => c.Status == CheckStatus.Failed).Select(c => $"{c.Name}: {c.Evidence}")];
         return against.Length == 0
-            ? (SwitchoverEngine.Logical, ["versions, settings and rights allow logical replication"])
+            ? (SwitchoverEngine.Logical, ["versions, settings and privileges allow logical replication"])
             : changelog.Any(c => c.Status == CheckStatus.Failed)
-                ? (SwitchoverEngine.Logical, ["neither engine can be used as things are; logical replication asks for", .. against])
+                ? (SwitchoverEngine.Logical, ["neither engine can be used; these checks of logical replication failed", .. against])
                 : (SwitchoverEngine.Changelog, ["logical replication is not available", .. against]);
     }
 
@@ -81,84 +81,84 @@ internal static partial class SwitchoverPreflight
     {
         const string Name = "Options";
         return options.Jobs is < 1 or > 64
-            ? Fail(Name, Invariant($"Jobs is {options.Jobs}"), "give 1 to 64", Reason.InvalidArgument)
+            ? Fail(Name, Invariant($"Jobs is {options.Jobs}"), "set -Jobs to a value from 1 to 64", Reason.InvalidArgument)
             : options.MaxLag < 0
-                ? Fail(Name, Invariant($"MaxLag is {options.MaxLag}"), "give 0 or more", Reason.InvalidArgument)
-                : Pass(Name, Invariant($"{options.Jobs} jobs, at most {options.MaxLag} of lag"));
+                ? Fail(Name, Invariant($"MaxLag is {options.MaxLag}"), "set -MaxLag to 0 or more", Reason.InvalidArgument)
+                : Pass(Name, Invariant($"Jobs is {options.Jobs} and MaxLag is {options.MaxLag}"));
     }
 
     private static PreflightCheck Uri(string name, DatabaseFacts side) => side.Problem == DatabaseProblem.Uri
-        ? Fail(name, side.ProblemText, "give a libpq URI: postgresql://user@host:port/database", Reason.InvalidArgument)
+        ? Fail(name, side.ProblemText, "use a libpq URI such as postgresql://user@host:port/database", Reason.InvalidArgument)
         : side.UriForOtherProblem.Length > 0
-            ? Fail(name, $"how the other server reaches this one: {side.UriForOtherProblem}",
-                "give a libpq URI: postgresql://user@host:port/database",
+            ? Fail(name, $"the URI by which the other server connects to this one is not valid: {side.UriForOtherProblem}",
+                "use a libpq URI such as postgresql://user@host:port/database",
                 Reason.InvalidArgument)
-            : Pass(name, $"it leads to {side.Address}");
+            : Pass(name, $"the URI refers to {side.Address}");
 
     private static PreflightCheck Reachable(string name, DatabaseFacts side) => side.Problem switch
     {
         DatabaseProblem.Unreachable or DatabaseProblem.Denied when side.LacksHost =>
-            Fail(name, $"the URI names no host, so {side.Address} was tried: {side.ProblemText}",
-                "name the host; for the socket that psql takes, add host=/var/run/postgresql", Reason.PostgresUnavailable),
-        DatabaseProblem.Unreachable => Fail(name, $"{side.Address} does not answer: {side.ProblemText}",
-            "see that the server runs and can be reached from here",
+            Fail(name, $"the URI has no host, and the connection to {side.Address} failed: {side.ProblemText}",
+                "add a host to the URI; for the Unix socket that psql uses, add host=/var/run/postgresql", Reason.PostgresUnavailable),
+        DatabaseProblem.Unreachable => Fail(name, $"{side.Address} is not responding: {side.ProblemText}",
+            "check that the server is running and reachable from this machine",
             Reason.PostgresUnavailable),
         DatabaseProblem.Denied =>
-            Fail(name, $"{side.Address} refuses: {side.ProblemText}", "see to the role, its password, pg_hba.conf and its rights",
+            Fail(name, $"{side.Address} denied access: {side.ProblemText}", "check the role, its password and privileges, and pg_hba.conf",
                 Reason.PostgresUnavailable),
         DatabaseProblem.Uri => Pass(name, ""),
-        _ => Pass(name, $"{side.Address} answers as PostgreSQL {side.Version} to {side.User}"),
+        _ => Pass(name, $"connected to {side.Address} (PostgreSQL {side.Version}) as {side.User}"),
     };
 
     private static PreflightCheck SameDatabase(SwitchoverFacts facts) => facts.SameDatabase
         ? Fail(
-            "SameDatabase", $"a lock taken in {facts.Source.Address} is seen in {facts.Target.Address}: both are the same database",
-            "give another target")
-        : Pass("SameDatabase", "a lock taken in the source is not seen in the target");
+            "SameDatabase", $"the source {facts.Source.Address} and the target {facts.Target.Address} are the same database",
+            "specify a different target")
+        : Pass("SameDatabase", "the source and the target are different databases");
 
     private static PreflightCheck Direct(string name, DatabaseFacts side) => side.BackendChanges
         ? Fail(
-            name, "the backend changes between statements: a pooler in transaction or statement mode stands in between",
-            "give the server's own address")
+            name, "the connection goes through a pooler in transaction or statement mode",
+            "connect directly to PostgreSQL")
         : side.Relayed
             ? Warn(
-                name, "the backend is not the one the connection was made with: something stands in between",
-                "give the server's own address")
-            : Pass(name, "connections lead straight to one backend");
+                name, "the connection goes through a pooler or proxy",
+                "connect directly to PostgreSQL")
+            : Pass(name, "the connection goes directly to PostgreSQL");
 
     private static PreflightCheck Versions(SwitchoverFacts facts)
     {
         const string Name = "Versions";
         var evidence = $"PostgreSQL {facts.Source.Version} to {facts.Target.Version}";
         return facts.Source.VersionNumber < OldestVersion || facts.Target.VersionNumber < OldestVersion
-            ? Fail(Name, evidence, "PostgreSQL 12 is the oldest that is supported")
+            ? Fail(Name, evidence, "use PostgreSQL 12 or later for both databases")
             : facts.Target.Major < facts.Source.Major
                 ? Warn(
-                    Name, evidence + ": back to an older major version, where types, functions and settings of the newer one are missing",
-                    "try the application and the schema on the older version first")
+                    Name, evidence + ": the target has an older major version and may lack types, functions and settings of the source",
+                    "test the application and its schema on the older version first")
                 : PostgresVersions.Warning(facts.Target.Major) is { } untested
                     ? Warn(Name, $"{evidence}: {untested}", PostgresVersions.Remedy)
                     : Pass(Name, evidence);
     }
 
     private static PreflightCheck Writable(string name, DatabaseFacts side) => side.InRecovery
-        ? Fail(name, $"{side.Address} is a standby", "give the primary")
+        ? Fail(name, $"{side.Address} is a standby", "connect to the primary")
         : side.ReadOnly
-            ? Fail(name, $"new transactions of {side.User} in {side.Address} are read-only",
-                "reset default_transaction_read_only of role, database or server")
-            : Pass(name, "a primary that takes writes");
+            ? Fail(name, $"transactions of role {side.User} in {side.Address} are read-only by default",
+                "turn off default_transaction_read_only for the role, database or server")
+            : Pass(name, "the server is a primary and accepts writes");
 
     private static PreflightCheck Pointer(string name, DatabaseFacts side) => side.State == "use_next_db"
-        ? Fail(name, $"{side.Address} was left by an earlier switchover: its state is use_next_db",
+        ? Fail(name, $"{side.Address} was the source of an earlier move and is no longer active (state use_next_db)",
             name == "SourceState"
-                ? "its application uses another database now: take that as the source, or go back with -Rollback"
-                : "give a fresh database as the target")
+                ? "use the active database as the source, or return to this one with Start-PgSwitchover -Rollback"
+                : "use a new, empty database as the target")
         : side.RunLocked
-            ? Fail(name, $"another run holds its lock in {side.Address}", "wait for it or stop it with Stop-PgSwitchover", Reason.LockHeld)
+            ? Fail(name, $"another move is running in {side.Address}", "wait for it to finish, or run Stop-PgSwitchover", Reason.LockHeld)
             : side.State == "in_progress"
-                ? Warn(name, $"an interrupted run left {side.Address} in_progress",
-                    "Reset-PgSwitchover removes what it left, or Start-PgSwitchover resumes it")
-                : Pass(name, side.State.Length == 0 ? "no switchover has been here" : "no switchover is under way");
+                ? Warn(name, $"a move in {side.Address} was interrupted (state in_progress)",
+                    "run Start-PgSwitchover to resume the move, or Reset-PgSwitchover to discard it")
+                : Pass(name, side.State.Length == 0 ? "no move has been prepared in this database" : "no move is in progress");
 
     private static IEnumerable<PreflightCheck> ChangelogChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
@@ -167,8 +167,8 @@ internal static partial class SwitchoverPreflight
                 .. facts.Source.Catalog.Tables.Where(t => t.Key.Count == 0)
                     .Select(t => $"{t.Name}{(t.HasDeferrableKey ? " (its primary key is deferrable)" : "")}")
             ],
-            "tables without a key, whose changed rows cannot be named",
-            "give them a primary key that is not deferrable or REPLICA IDENTITY USING INDEX, exclude them, or use the logical engine");
+            "tables without a key, which the Changelog engine needs to identify changed rows",
+            "add a primary key that is not deferrable, set REPLICA IDENTITY USING INDEX, use -ExcludeTable, or use -Engine Logical");
         yield return Triggers("ChangelogSource", facts.Source);
         yield return Silent("ChangelogTarget", facts.Target);
         if (options.WayBack)
@@ -179,47 +179,49 @@ internal static partial class SwitchoverPreflight
     }
 
     private static PreflightCheck Triggers(string name, DatabaseFacts side) => !side.CanCreate && side.State.Length == 0
-        ? Fail(name, $"{side.User} may not CREATE a schema in {side.Address}", "GRANT CREATE ON DATABASE")
-        : Some(name, CheckStatus.Failed, side.Superuser ? [] : side.NoTrigger, $"tables on which {side.User} lacks TRIGGER",
-            "GRANT TRIGGER on them, or connect as their owner");
+        ? Fail(name, $"role {side.User} may not create a schema in {side.Address}", "run GRANT CREATE ON DATABASE for the role")
+        : Some(name, CheckStatus.Failed, side.Superuser ? [] : side.NoTrigger,
+            $"tables on which role {side.User} lacks the TRIGGER privilege", "run GRANT TRIGGER on them, or connect as their owner");
 
     private static PreflightCheck Silent(string name, DatabaseFacts side) => side.CanSetReplicationRole
-        ? Pass(name, $"{side.User} may set session_replication_role in {side.Address}")
+        ? Pass(name, $"role {side.User} may set session_replication_role in {side.Address}")
         : Fail(name,
-            $"{side.User} may not set session_replication_role in {side.Address}: triggers and foreign keys would act on carried rows",
-            "connect as a superuser, or GRANT SET ON PARAMETER session_replication_role (15 and later)");
+            $"role {side.User} may not set session_replication_role in {side.Address}, "
+            + "so triggers and foreign keys would fire for copied rows",
+            "connect as a superuser, or run GRANT SET ON PARAMETER session_replication_role (PostgreSQL 15 and later)");
 
     private static PreflightCheck Schemas(DatabaseFacts source, SwitchoverOptions options) =>
         Some(
-            "Schemas", CheckStatus.Failed, [.. options.Schemas.Except(source.Schemas)], "schemas the source does not have",
-            "correct the names");
+            "Schemas", CheckStatus.Failed, [.. options.Schemas.Except(source.Schemas)], "schemas that do not exist on the source",
+            "correct the names in -Schema");
 
     private static IEnumerable<PreflightCheck> ContentChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         var (source, target) = (facts.Source, facts.Target);
         yield return Schemas(source, options);
         yield return source.Catalog.Tables.Count == 0
-            ? Fail("Tables", "no table of the source is to be moved", "correct schemas and exclusions")
+            ? Fail("Tables", "the source has no tables to move", "check the source's URI, -Schema and -ExcludeTable")
             : Pass("Tables", Invariant($"{source.Catalog.Tables.Count} tables, {source.Catalog.Sequences.Count} sequences"));
-        yield return Some("SourceReadable", CheckStatus.Failed, source.NotReadable, $"objects that {source.User} cannot read",
-            "GRANT SELECT on them, or exclude them");
+        yield return Some("SourceReadable", CheckStatus.Failed, source.NotReadable, $"objects that role {source.User} cannot read",
+            "run GRANT SELECT on them, or exclude them with -ExcludeTable");
         yield return Some(
-            "RowSecurity", CheckStatus.Failed, source.RowSecurity, $"tables of which row security hides rows from {source.User}",
+            "RowSecurity", CheckStatus.Failed, source.RowSecurity, $"tables in which row-level security hides rows from role {source.User}",
             "connect as a role with BYPASSRLS, or as their owner");
         yield return Some("TargetRowSecurity", CheckStatus.Failed,
             target.BypassesRowSecurity ? [] : [.. source.ForcedRowSecurity.Union(target.RowSecurity)],
-            $"tables whose row security would apply to {target.User} on the target, which then cannot write the carried rows",
+            $"tables in which row-level security would prevent role {target.User} from writing the copied rows on the target",
             "connect to the target as a role with BYPASSRLS");
         yield return options.CopySchema && !target.CanCreate
             ? Fail(
-                "TargetRights", $"{target.User} may not CREATE a schema in {target.Address}",
-                "GRANT CREATE ON DATABASE, or connect as its owner")
-            : Some("TargetRights", CheckStatus.Failed, target.NotWritable, $"objects that {target.User} may not write on the target",
-            "connect as their owner or a superuser");
+                "TargetRights", $"role {target.User} may not create a schema in {target.Address}",
+                "run GRANT CREATE ON DATABASE for the role, or connect as the database's owner")
+            : Some(
+                "TargetRights", CheckStatus.Failed, target.NotWritable, $"objects on the target that role {target.User} may not write to",
+                "connect as their owner or a superuser");
         yield return source.Encoding == target.Encoding
             ? Pass("Encoding", source.Encoding)
-            : Fail("Encoding", $"{source.Encoding} on the source, {target.Encoding} on the target",
-                $"create the target's database with ENCODING '{source.Encoding}'");
+            : Fail("Encoding", $"the encoding is {source.Encoding} on the source and {target.Encoding} on the target",
+                $"create the target database with ENCODING '{source.Encoding}'");
         yield return Collations(source, target);
         yield return Extensions(source, target, options);
         yield return Roles(facts, options);
@@ -231,50 +233,51 @@ internal static partial class SwitchoverPreflight
             string[] both =
                 [.. source.Catalog.Tables.Select(t => t.Name).Concat(source.Catalog.Parents).Where(there.Contains).Select(n => $"{n}")];
             yield return facts.Resumes && both.Length > 0
-                ? Pass("TargetSchema", Invariant($"{both.Length} tables are there from the interrupted run"))
+                ? Pass("TargetSchema", Invariant($"{both.Length} tables already exist from the interrupted move"))
                 : Some("TargetSchema", CheckStatus.Failed, both,
-                    "tables that are on the target already, so that the schema cannot be brought over",
-                    "empty the target's database, or leave CopySchema out");
+                    "tables that already exist on the target, so that the schema cannot be copied",
+                    "use an empty target database, or omit -CopySchema");
         }
         else
         {
             var differences = SchemaComparison.Compare(source.Catalog, target.Catalog);
             yield return differences.Any(d => d.Refuses)
                 ? Some("Schema", CheckStatus.Failed, Texts(differences.Where(d => d.Refuses)),
-                    "differences of the schema that would lose or refuse rows",
-                    "bring the target's schema in line, or use CopySchema with an empty target")
+                    "schema differences that would lose or reject rows",
+                    "change the target's schema to match the source, or use -CopySchema with an empty target")
                 : Some(
-                    "Schema", CheckStatus.Warning, Texts(differences), "differences of the schema that no row fails on",
-                    "see whether they are meant");
+                    "Schema", CheckStatus.Warning, Texts(differences), "schema differences that do not prevent copying the rows",
+                    "check that the differences are intended");
         }
 
         var carried = source.Catalog.Tables.Where(t => t.OfExtension || !options.CopySchema).Select(t => $"{t.Name}").ToHashSet();
         var filled = target.NotEmpty.Where(carried.Contains).ToArray();
         yield return facts.Resumes && filled.Length > 0
-            ? Pass("TargetEmpty", Invariant($"{filled.Length} tables hold rows of the interrupted run"))
+            ? Pass("TargetEmpty", Invariant($"{filled.Length} tables contain rows from the interrupted move"))
             : options.TruncateTarget
             ? Some(
-                "TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed",
-                "see that nobody needs them")
-            : Some("TargetEmpty", CheckStatus.Failed, filled, "tables of the target that hold rows", "empty them, or use TruncateTarget");
+                "TargetEmpty", CheckStatus.Warning, filled, "tables on the target whose existing rows will be deleted",
+                "check that these rows are not needed")
+            : Some(
+                "TargetEmpty", CheckStatus.Failed, filled, "tables on the target that are not empty", "empty them, or use -TruncateTarget");
 
         yield return Warn("DiskSpace",
-            Invariant($"the tables have {source.Catalog.Tables.Sum(t => t.Bytes) / 1048576.0:0.0} MiB without indexes")
-                + "; no SQL says what the target's disk has free",
-            "see that the target has about twice that, and WAL, free");
+            Invariant($"the tables occupy {source.Catalog.Tables.Sum(t => t.Bytes) / 1048576.0:0.0} MiB without indexes")
+                + "; the target's free disk space cannot be checked through SQL",
+                "check that the target has about twice that space free, plus room for WAL");
     }
 
     private static PreflightCheck Collations(DatabaseFacts source, DatabaseFacts target)
     {
         const string Name = "Collation";
         return source.Locale != target.Locale
-            ? Warn(Name, $"{source.Locale} on the source, {target.Locale} on the target: texts sort and compare differently",
-                "create the target's database with the source's locale")
+            ? Warn(Name, $"the locale is {source.Locale} on the source and {target.Locale} on the target, so text may sort differently",
+                "create the target database with the source's locale")
             : source.CollationVersion != target.CollationVersion && source.CollationVersion.Length > 0 && target.CollationVersion.Length > 0
                 ? Warn(Name,
-                    $"{source.Locale}, version {source.CollationVersion} on the source and {target.CollationVersion} on the target: "
-                        + $"texts may sort differently",
-                    "nothing for indexes, which the target builds anew; range-partitioned tables by text need a look")
+                    $"locale {source.Locale} has collation version {source.CollationVersion} on the source "
+                    + $"and {target.CollationVersion} on the target, so text may sort differently",
+                    "check tables that are range-partitioned by text; indexes are not affected, because the target builds its own")
                 : Pass(Name, source.Locale);
     }
 
@@ -299,13 +302,13 @@ internal static partial class SwitchoverPreflight
         }
 
         return missing.Count > 0
-            ? Some(Name, CheckStatus.Failed, missing, "extensions of the source that the target lacks",
-                "install their packages, and CREATE EXTENSION without CopySchema")
+            ? Some(Name, CheckStatus.Failed, missing, "extensions that are missing on the target",
+                "install their packages on the target server; without -CopySchema, also run CREATE EXTENSION")
             : older.Count > 0
                 ? Some(
                     Name, CheckStatus.Warning, older, "extensions that are older on the target",
-                    "ALTER EXTENSION … UPDATE, or install newer packages")
-                : Pass(Name, Invariant($"{source.Extensions.Count} of the source, none missing or older on the target"));
+                    "run ALTER EXTENSION … UPDATE, or install newer packages")
+                : Pass(Name, Invariant($"none of the source's {source.Extensions.Count} extensions is missing or older on the target"));
     }
 
     /// <summary>Numbers in version texts compare as numbers: 1.10 is newer than 1.9.</summary>
@@ -318,7 +321,7 @@ internal static partial class SwitchoverPreflight
 
     private static PreflightCheck Muted(string name, DatabaseFacts side) => Some(name, CheckStatus.Failed,
         [.. side.ReplicaTriggers.Where(t => side.NotOwned.Any(table => t.StartsWith(table + ".", StringComparison.Ordinal)))],
-        $"triggers ENABLE ALWAYS or REPLICA would act on carried rows a second time, and {side.User} may not mute them",
+        $"ENABLE ALWAYS or ENABLE REPLICA triggers that would fire again for copied rows, and that role {side.User} may not disable",
         "connect as the owner of their tables");
 
     private static IEnumerable<PreflightCheck> ForeignKeys(DatabaseFacts source)
@@ -330,54 +333,61 @@ internal static partial class SwitchoverPreflight
                 .. catalog.ForeignKeys.Where(f => moved.Contains(f.Table) && !moved.Contains(f.Referenced))
                     .Select(f => $"{f.Table} to {f.Referenced}")
             ],
-            "foreign keys from tables that are moved to tables that are not: the rows referred to would be missing",
-            "move both, or drop the foreign key");
+            "foreign keys from moved tables to tables that are not moved, whose referenced rows would be missing",
+            "move both tables, or drop the foreign key");
         yield return Some("ForeignKeysIn", CheckStatus.Warning,
             [
                 .. catalog.ForeignKeys.Where(f => !moved.Contains(f.Table) && moved.Contains(f.Referenced))
                     .Select(f => $"{f.Table} to {f.Referenced}")
             ],
-            "foreign keys from tables that are left out: TRUNCATE of the target's tables and rows kept there may break",
-                "move both, or see that the target has none of those rows");
+            "foreign keys from tables that are not moved to moved tables, which rows already on the target could violate",
+            "move both tables, or check that the referencing tables are empty on the target");
         var cyclic = ForeignKeyCycles.Find(catalog.ForeignKeys);
-        yield return Pass("ForeignKeyCycles", cyclic.Count == 0 ? "none" : $"carried as they are: {List(cyclic)}");
+        yield return Pass("ForeignKeyCycles", cyclic.Count == 0 ? "none" : $"circular foreign keys, which need no action: {List(cyclic)}");
     }
 
     private static IEnumerable<PreflightCheck> ActivityChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         var source = facts.Source;
         var hidden = source.HiddenSessions > 0
-            ? Invariant($"; {source.HiddenSessions} sessions cannot be seen (GRANT pg_read_all_stats)")
+            ? Invariant($"; {source.HiddenSessions} sessions are not visible without the role pg_read_all_stats")
             : "";
         yield return source.LongestTransaction is { } longest && longest.Seconds > LongTransaction.TotalSeconds
             ? Warn("LongestTransaction",
                 Invariant(
-                    $"backend {longest.Name} of {longest.User} in {longest.Database} has been in a transaction for {longest.Seconds:0} s")
-                    + $"; the run waits for every transaction of the server that is older than it{hidden}",
-                "end it before the run")
+                    $"backend {longest.Name} of role {longest.User} in {longest.Database} has been in a transaction for ")
+                    + Invariant($"{longest.Seconds:0} s")
+                    + $"; the move waits for all older transactions on the server{hidden}",
+                "finish or terminate the transaction before you start the move")
             : hidden.Length > 0
-                ? Warn("LongestTransaction", $"none seen over {LongTransaction.TotalSeconds:0} s{hidden}", "let the role see all sessions")
-                : Pass("LongestTransaction", source.LongestTransaction is { } some ? Invariant($"{some.Seconds:0.0} s") : "none");
+                ? Warn(
+                    "LongestTransaction", $"no visible transaction is older than {LongTransaction.TotalSeconds:0} s{hidden}",
+                    $"grant pg_read_all_stats to role {source.User}")
+                : Pass(
+                    "LongestTransaction",
+                    source.LongestTransaction is { } some
+                        ? Invariant($"the oldest transaction has been open for {some.Seconds:0.0} s")
+                        : "none");
         yield return Some("Vacuum", CheckStatus.Warning, source.WraparoundVacuums,
-            "tables that are being vacuumed to prevent wraparound: PostgreSQL does not cancel that, and the run waits for it",
-            "start when pg_stat_progress_vacuum no longer shows them");
+            "tables with a running anti-wraparound vacuum, which the move must wait for",
+            "start the move when pg_stat_progress_vacuum no longer lists them");
         yield return Some("PreparedTransactions", CheckStatus.Failed,
             [.. source.Prepared.Select(p => Invariant($"{p.Name} of {p.User} in {p.Database} ({p.Seconds:0} s)"))],
-            "prepared transactions, for which the run would wait until somebody ends them", "COMMIT PREPARED or ROLLBACK PREPARED");
+            "prepared transactions, which would block the move", "run COMMIT PREPARED or ROLLBACK PREPARED for each");
         if (options.Stop == SwitchoverStop.Gate)
         {
             yield return Some("Gate", CheckStatus.Failed,
                 [.. source.Sessions.Where(s => !Tag().IsMatch(s.Application))
-                    .Select(s => Invariant($"{s.Count} of {s.User} as {(s.Application.Length > 0 ? s.Application : "(no name)")}"))],
-                "connections to the source without the gate, which would not follow to the target",
-                    "close them, give their applications the gate, or stop by pooler or read-only");
+                    .Select(s => Invariant($"{(s.Application.Length > 0 ? s.Application : "(no name)")} ({s.Count} of role {s.User})"))],
+                "applications that connect to the source without the PgCluster.Switchover library, and would not follow the cutover",
+                "disconnect them, add the library to them, or use -Stop Pooler or -Stop ReadOnly");
         }
     }
 
     private static PreflightCheck Some(string name, CheckStatus status, IReadOnlyList<string> found, string what, string remedy) =>
         found.Count == 0
             ? Pass(name, "none")
-            : new(name, status, Invariant($"{found.Count}: {List(found)}: {what}"), remedy);
+            : new(name, status, Invariant($"{what}: {List(found)}"), remedy);
 
     private static string List(IReadOnlyList<string> all) =>
         string.Join(", ", all.Take(Listed)) + (all.Count > Listed ? Invariant($" and {all.Count - Listed} more") : "");

@@ -83,7 +83,7 @@ internal static class Trials
         return subscriber with
         {
             SubscriptionProblem = error?.SqlState == PostgresErrorCodes.QueryCanceled
-                ? "it gets no answer"
+                ? "the connection attempt timed out"
                 : error?.MessageText.Split('\n')[0] ?? "",
         };
     }

@@ -94,7 +94,8 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"{SwitchoverSession.Where(connection)} has kept no changes for the way back: it was not wanted, or has been given up.");
+                $"cannot roll back: {SwitchoverSession.Where(connection)} has not recorded its changes since the cutover, "
+                + "because reverse replication was turned off or the move was completed");
         }
 
         await VerifyAsync(connection, tables, cancellationToken).ConfigureAwait(false);
@@ -111,9 +112,8 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"Changes of {string.Join(", ", missing.Select(t => t.Name))} on {SwitchoverSession.Where(connection)} may not "
-                + $"have been kept: "
-                + $"the triggers {RowTrigger} were dropped or disabled. The copy has to start over.");
+                $"changes to {string.Join(", ", missing.Select(t => t.Name))} in {SwitchoverSession.Where(connection)} may not have been "
+                + $"recorded, because the triggers {RowTrigger} were dropped or disabled -- the tables must be copied again");
         }
     }
 

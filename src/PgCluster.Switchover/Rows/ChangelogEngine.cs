@@ -30,29 +30,30 @@ internal sealed class ChangelogEngine(
     private bool _resumed;
 
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: tables without a key, or rights are missing.</exception>
-    public Task<string> TrackAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Tracking changes", async () =>
-    {
-        var tables = (await CatalogAsync(cancellationToken).ConfigureAwait(false)).Tables;
-        if (following)
+    public Task<string> TrackAsync(CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync("setting up change tracking", async () =>
         {
-            await _onSource.AdoptAsync(run, tables, cancellationToken).ConfigureAwait(false);
-            return Invariant($"{tables.Count} tables are tracked since the flip");
-        }
+            var tables = (await CatalogAsync(cancellationToken).ConfigureAwait(false)).Tables;
+            if (following)
+            {
+                await _onSource.AdoptAsync(run, tables, cancellationToken).ConfigureAwait(false);
+                return Invariant($"changes to {tables.Count} tables have been recorded since the cutover");
+            }
 
-        var installed = await _onSource.InstallAsync(run, tables, missing => ForgetAsync(missing, cancellationToken), cancellationToken)
-            .ConfigureAwait(false);
-        _resumed = installed < tables.Count;
-        return Invariant($"{tables.Count} tables are tracked, {installed} of them from now on");
-    });
+            var installed = await _onSource.InstallAsync(run, tables, missing => ForgetAsync(missing, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
+            _resumed = installed < tables.Count;
+            return Invariant($"changes to {tables.Count} tables are recorded; created triggers on {installed} of them");
+        });
 
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
         if (following)
         {
-            return "The rows are there since the flip";
+            return "no copy is needed: the target has all rows as of the cutover";
         }
 
-        var catalog = await SwitchoverSession.GuardAsync("Reading the catalog", () => CatalogAsync(cancellationToken))
+        var catalog = await SwitchoverSession.GuardAsync("reading the catalog", () => CatalogAsync(cancellationToken))
             .ConfigureAwait(false);
         var copied = await new TableCopier(databases, time).CopyAsync(
             catalog,
@@ -62,7 +63,7 @@ internal sealed class ChangelogEngine(
         if (_resumed && options.CopySchema)
         {
             // Constraints come next. They need all tables as of one moment, with what was corrected since they failed.
-            await SwitchoverSession.GuardAsync("Catching up", async () =>
+            await SwitchoverSession.GuardAsync("applying changes", async () =>
             {
                 (await OpenAsync(cancellationToken).ConfigureAwait(false)).WithoutIndexes = true;
                 return await SyncAsync(fenced: null, cancellationToken).ConfigureAwait(false);
@@ -73,7 +74,7 @@ internal sealed class ChangelogEngine(
         return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes copied in {copied.ElapsedSeconds:0.0} s");
     }
 
-    public Task<string> CatchUpAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Catching up", async () =>
+    public Task<string> CatchUpAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("applying changes", async () =>
     {
         await VerifyAsync(cancellationToken).ConfigureAwait(false);
         var began = time.GetTimestamp();
@@ -102,10 +103,10 @@ internal sealed class ChangelogEngine(
             changes += await TableLocks.RepeatAsync(() => SyncAsync(fenced: null, cancellationToken)).ConfigureAwait(false);
         }
 
-        return Invariant($"{changes} changes applied in {rounds} syncs and {time.GetElapsedTime(began).TotalSeconds:0.0} s");
+        return Invariant($"{changes} changes applied in {rounds} rounds and {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     });
 
-    public Task<long> GetLagAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Reading the change log", async () =>
+    public Task<long> GetLagAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("reading the change log", async () =>
     {
         // A session of its own: it may be asked while a sync runs.
         var connection = await databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
@@ -113,41 +114,43 @@ internal sealed class ChangelogEngine(
         return await Sql.ScalarAsync<bool>(
             connection, $"SELECT to_regclass('{ChangeTracking.Log}') IS NOT NULL", cancellationToken).ConfigureAwait(false)
             ? await Sql.ScalarAsync<long>(connection, $"SELECT count(*) FROM {ChangeTracking.Log}", cancellationToken).ConfigureAwait(false)
-            : throw new PgClusterException(Reason.PlanStale, $"{databases.SourceUri} keeps no changes");
+            : throw new PgClusterException(Reason.PlanStale, $"{databases.SourceUri} has no change log");
     });
 
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: triggers were dropped or disabled.</exception>
     /// <remarks>The log is emptied in the fence's transaction: when that flips the pointer, the last sync is part of it.</remarks>
-    public Task<string> DrainAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("The last sync", async () =>
-    {
-        await VerifyAsync(cancellationToken).ConfigureAwait(false);
-        long changes = 0;
-        var fence = _fence ?? throw new InvalidOperationException("nobody keeps writers away");
-        await fence.UseAsync(async source => changes = await SyncAsync(source, cancellationToken).ConfigureAwait(false))
-            .ConfigureAwait(false);
-        return Invariant($"the last {changes} changes applied");
-    });
-
-    public Task<string> TurnAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Turning the flow", async () =>
-    {
-        if (!options.WayBack)
+    public Task<string> DrainAsync(CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync("applying the last changes", async () =>
         {
-            return "no way back is wanted";
-        }
+            await VerifyAsync(cancellationToken).ConfigureAwait(false);
+            long changes = 0;
+            var fence = _fence ?? throw new InvalidOperationException("the source's tables are not locked against writes");
+            await fence.UseAsync(async source => changes = await SyncAsync(source, cancellationToken).ConfigureAwait(false))
+                .ConfigureAwait(false);
+            return Invariant($"applied the last {changes} changes");
+        });
 
-        if (!_targetTracked)
+    public Task<string> TurnAsync(CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync("preparing reverse replication", async () =>
         {
-            await TrackTargetAsync(cancellationToken).ConfigureAwait(false);
-        }
+            if (!options.WayBack)
+            {
+                return "reverse replication is turned off";
+            }
 
-        await _onTarget.ClearAsync(cancellationToken).ConfigureAwait(false);
-        return "changes of the target are kept from now on";
-    });
+            if (!_targetTracked)
+            {
+                await TrackTargetAsync(cancellationToken).ConfigureAwait(false);
+            }
 
-    public Task<string> TurnBackAsync(CancellationToken cancellationToken) => Task.FromResult("changes are tracked as before");
+            await _onTarget.ClearAsync(cancellationToken).ConfigureAwait(false);
+            return "the target now records its changes for a rollback";
+        });
+
+    public Task<string> TurnBackAsync(CancellationToken cancellationToken) => Task.FromResult("the source still records its changes");
 
     public async Task<string> FlowBackAsync(CancellationToken cancellationToken) =>
-        await SwitchoverSession.GuardAsync("Removing the flow", async () =>
+        await SwitchoverSession.GuardAsync("removing change tracking", async () =>
         {
             await CloseAsync().ConfigureAwait(false);
             await _onSource.RemoveAsync(cancellationToken).ConfigureAwait(false);
@@ -157,7 +160,7 @@ internal sealed class ChangelogEngine(
             }
 
             await DropCopiedAsync(cancellationToken).ConfigureAwait(false);
-            return options.WayBack ? "changes of the target are kept for a way back" : "nothing is left behind";
+            return options.WayBack ? "the target records its changes for a rollback" : "change tracking was removed";
         }).ConfigureAwait(false);
 
     public async Task<string> AbandonAsync(CancellationToken cancellationToken)
@@ -187,7 +190,9 @@ internal sealed class ChangelogEngine(
             }
         }
 
-        return failure is null ? "nothing is left on either side" : throw SwitchoverSession.Failure("Removing the tracking", failure);
+        return failure is null
+            ? "change tracking was removed from both databases"
+            : throw SwitchoverSession.Failure("removing change tracking", failure);
     }
 
     public async ValueTask DisposeAsync() => await CloseAsync().ConfigureAwait(false);
@@ -211,9 +216,8 @@ internal sealed class ChangelogEngine(
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"Changes cannot be tracked without a primary key or replica identity index, which these tables of the {side} lack: "
-                + $"{string.Join(", ", keyless)}. "
-                + "Give them one, or leave them out.");
+                $"cannot record changes to tables without a primary key or replica identity index on the {side}: "
+                + $"{string.Join(", ", keyless)} -- add a primary key, or exclude them with -ExcludeTable");
         }
     }
 

@@ -43,7 +43,7 @@ internal static class CopyVerifier
         var open = new ConcurrentQueue<SwitchoverTable>(tables.OrderByDescending(t => t.Bytes));
         var found = new ConcurrentBag<(SwitchoverTable Table, Digest Source, Digest Target)>();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await SwitchoverSession.GuardAsync("Comparing the copy", () => Task.WhenAll(source.Zip(target, WorkAsync))).ConfigureAwait(false);
+        await SwitchoverSession.GuardAsync("comparing the rows", () => Task.WhenAll(source.Zip(target, WorkAsync))).ConfigureAwait(false);
 
         var differences = new List<CopyDifference>();
         foreach (var (table, ours, theirs) in found.OrderBy(f => f.Table.Name.ToString(), StringComparer.Ordinal))
@@ -136,7 +136,7 @@ internal sealed record CopyVerification(
 
     /// <summary>What a report says of it.</summary>
     public string Text => Invariant(
-        $"{Tables} tables with {Rows} rows compared, the content of {RowsCompared} of them, in {Seconds:0.0} s: ")
+        $"compared {Tables} tables with {Rows} rows ({RowsCompared} by checksum) in {Seconds:0.0} s: ")
         + (Verified ? "no difference" : string.Join("; ", Differences.Select(
             d => $"{d.Table} has {d.What} {d.Source} on the source and {d.Target} on the target")));
 }

@@ -55,9 +55,10 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
             .ConfigureAwait(false))[0];
         if (options.Schemas.Count > 0)
         {
-            return !any ? "none" : IsAccepted || rollback ? "large objects are not carried" : throw new PgClusterException(
+            return !any ? "none" : IsAccepted || rollback ? "large objects are not copied" : throw new PgClusterException(
                 Reason.PreflightFailed,
-                "the source has large objects now, which a move of chosen schemas does not carry -- see the check LargeObjects");
+                "the source now has large objects, which a move with -Schema does not copy"
+                + " -- move the whole database, or use -Accept LargeObjects");
         }
 
         var said = _isIdle && !any
@@ -198,8 +199,8 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                Invariant($"{databases.TargetUri} has a large object {taken.Oid} of its own with other content -- remove it there ")
-                    + Invariant($"and start again"));
+                Invariant($"large object {taken.Oid} already exists in {databases.TargetUri} with different content")
+                + " -- remove it there, then run Start-PgSwitchover again");
         }
 
         var differing = ours.FindAll(o => o != theirs.GetValueOrDefault(o.Oid));

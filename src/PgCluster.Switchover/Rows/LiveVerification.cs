@@ -28,8 +28,8 @@ internal sealed class LiveVerification(
         for (var look = 2; again.Count > 0; look++)
         {
             var doubtful = tables.Where(t => again.Contains(t.Name)).ToList();
-            text = Invariant($"{found.Tables} tables with {found.Rows} rows compared: no difference; truncated meanwhile and seen in look ")
-                + Invariant($"{look}: {string.Join(", ", again)}");
+            text = Invariant($"compared {found.Tables} tables with {found.Rows} rows: no difference; ")
+                + Invariant($"tables truncated during the comparison were compared again (attempt {look}): {string.Join(", ", again)}");
             again = look < Looks
                 ? await AgainAfterDeadlockAsync(() => LookAsync(doubtful, drain, cancellationToken))
                     .ConfigureAwait(false) is var (next, meanwhile)
@@ -39,7 +39,7 @@ internal sealed class LiveVerification(
                     await AgainAfterDeadlockAsync(() => LookStillAsync(doubtful, drain, cancellationToken)).ConfigureAwait(false), []);
         }
 
-        return Invariant($"{text}; writers waited {_held.TotalMilliseconds:0} ms");
+        return Invariant($"{text}; writes were blocked for {_held.TotalMilliseconds:0} ms");
     }
 
     /// <summary>The application's locks may cross ours, and the server ends one of the two: a look that gave way begins again.</summary>
@@ -130,7 +130,7 @@ internal sealed class LiveVerification(
         {
             throw new PgClusterException(
                 Reason.StepTimeout,
-                Invariant($"writers were released after {longestStop.TotalSeconds:0.###} s, before both sides were in step"), e);
+                Invariant($"the target did not catch up within {longestStop.TotalSeconds:0.###} s, so writes were unblocked"), e);
         }
         finally
         {

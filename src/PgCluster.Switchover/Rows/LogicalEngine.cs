@@ -24,13 +24,14 @@ internal sealed class LogicalEngine(
     {
         if (links.Flowing)
         {
-            return $"{_link.Name} flows already, {await _link.GetLagAsync(cancellationToken).ConfigureAwait(false)} bytes behind";
+            return $"replication through slot {_link.Name} is already set up and is "
+                + $"{await _link.GetLagAsync(cancellationToken).ConfigureAwait(false)} bytes behind";
         }
 
         var whole = await ReplicaIdentities.EnsureAsync(databases.Source, _catalog.Tables, time, cancellationToken).ConfigureAwait(false);
         if (await _link.KeepsChangesAsync(cancellationToken).ConfigureAwait(false))
         {
-            return $"slot {_link.Name} of the interrupted run is there";
+            return $"reusing slot {_link.Name} of the interrupted move";
         }
 
         await ForgetCopyAsync(cancellationToken).ConfigureAwait(false);
@@ -57,9 +58,8 @@ internal sealed class LogicalEngine(
             .ConfigureAwait(false);
         await witness.TestifyAsync(_link.Name, cancellationToken).ConfigureAwait(false);
         _snapshot = slot.SnapshotName;
-        return Invariant(
-            $"slot {_link.Name} from {slot.ConsistentPoint}, {_catalog.Tables.Count} tables ")
-                + Invariant($"published{(whole > 0 ? $", {whole} of them by whole rows" : "")}");
+        return Invariant($"created slot {_link.Name} at {slot.ConsistentPoint} and published {_catalog.Tables.Count} tables")
+            + (whole > 0 ? Invariant($", {whole} of them with REPLICA IDENTITY FULL") : "");
     }
 
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
@@ -75,7 +75,7 @@ internal sealed class LogicalEngine(
             progress, cancellationToken)
             .ConfigureAwait(false);
         await ReleaseSnapshotAsync().ConfigureAwait(false);
-        return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes in {copied.ElapsedSeconds:0.0} s");
+        return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes copied in {copied.ElapsedSeconds:0.0} s");
     }
 
     public async Task<string> CatchUpAsync(CancellationToken cancellationToken)
@@ -94,7 +94,7 @@ internal sealed class LogicalEngine(
             await _back.PrepareSlotAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        return Invariant($"{lag} bytes behind after {time.GetElapsedTime(began).TotalSeconds:0.0} s");
+        return Invariant($"the target is {lag} bytes behind after {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
     public Task<long> GetLagAsync(CancellationToken cancellationToken) => _link.GetLagAsync(cancellationToken);
@@ -102,7 +102,7 @@ internal sealed class LogicalEngine(
     public async Task<string> DrainAsync(CancellationToken cancellationToken)
     {
         var took = await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
-        return Invariant($"the target had every commit after {took.TotalMilliseconds:0} ms");
+        return Invariant($"the target applied the last commit after {took.TotalMilliseconds:0} ms");
     }
 
     public async Task<string> TurnAsync(CancellationToken cancellationToken)
@@ -110,17 +110,17 @@ internal sealed class LogicalEngine(
         await _link.DisableAsync(cancellationToken).ConfigureAwait(false);
         if (!options.WayBack)
         {
-            return "no way back was asked for";
+            return "reverse replication is turned off";
         }
 
         await _back.KeepFromNowAsync(cancellationToken).ConfigureAwait(false);
-        return $"slot {_back.Name} keeps what changes on the target from here on";
+        return $"slot {_back.Name} now retains the target's changes for a rollback";
     }
 
     public async Task<string> TurnBackAsync(CancellationToken cancellationToken)
     {
         await SubscribeAsync(cancellationToken).ConfigureAwait(false);
-        return $"{_link.Name} flows again";
+        return $"subscription {_link.Name} is enabled again";
     }
 
     public async Task<string> FlowBackAsync(CancellationToken cancellationToken)
@@ -129,12 +129,12 @@ internal sealed class LogicalEngine(
         if (!options.WayBack)
         {
             await ReplicaIdentities.RestoreAsync(databases.Source, time, cancellationToken).ConfigureAwait(false);
-            return "nothing flows any more";
+            return "publication, slot and subscription removed";
         }
 
         await _back.ForgetPreparedAsync(cancellationToken).ConfigureAwait(false);
         await _back.SubscribeAsync(databases.TargetUri.ReachedBy(options.TargetUriForSource), cancellationToken).ConfigureAwait(false);
-        return $"{_back.Name} keeps the old database in step with the new one";
+        return $"subscription {_back.Name} replicates from the new database to the old one";
     }
 
     public async Task<string> AbandonAsync(CancellationToken cancellationToken)
@@ -145,7 +145,7 @@ internal sealed class LogicalEngine(
         {
             // A rollback that did not happen: the old database goes on following the new one.
             await SubscribeAsync(cancellationToken).ConfigureAwait(false);
-            return $"{_link.Name} flows on";
+            return $"subscription {_link.Name} continues to replicate";
         }
 
         await _link.RemoveAsync(time, cancellationToken).ConfigureAwait(false);
@@ -190,9 +190,9 @@ internal sealed class LogicalEngine(
         }
 
         return rest.Count == 0
-            ? "copied before"
-            : Invariant($"{_catalog.Tables.Count - rest.Count} tables were copied before the interruption, {rest.Count} by table ")
-                + Invariant($"synchronization now");
+            ? "all tables were copied before the interruption"
+            : Invariant($"{_catalog.Tables.Count - rest.Count} tables were copied before the interruption; ")
+                + Invariant($"table synchronization workers copied the other {rest.Count}");
     }
 
     /// <summary>An earlier copy is of no use once its slot was dropped or has lost its WAL: nobody knows what has changed since.</summary>

@@ -302,7 +302,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             cancellationToken).ConfigureAwait(false);
         return looks is [var look]
             ? look
-            : throw new PgClusterException(Reason.PlanStale, $"the replication slot {name} is gone: changes of the source were not kept");
+            : throw new PgClusterException(
+                Reason.PlanStale, $"replication slot {name} no longer exists, so the source's changes were not retained");
     }
 
     private void ThrowIfStuck(ApplyWatch watch, string progress, bool working)
@@ -311,9 +312,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         {
             throw new PgClusterException(
                 Reason.PostgresUnavailable,
-                $"nothing has been applied for {ApplyWatch.Limit.TotalSeconds:0} s: the worker of subscription {name} fails "
-                + $"again and again. "
-                + "The logs of both servers say why; when that cannot be repaired, reset the switchover and start it again");
+                $"subscription {name} has applied nothing for {ApplyWatch.Limit.TotalSeconds:0} s, because its worker keeps failing"
+                + " -- check the logs of both servers; if the cause cannot be fixed, run Reset-PgSwitchover and start again");
         }
     }
 
@@ -326,7 +326,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         {
             throw new PgClusterException(
                 Reason.PostgresUnavailable,
-                $"the subscription {name} on the target is {(enabled is null ? "gone" : "disabled")}; the target server's log says why");
+                $"subscription {name} on the target {(enabled is null ? "no longer exists" : "is disabled")}"
+                + " -- check the target server's log");
         }
     }
 

@@ -30,7 +30,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
     public Task<SwitchoverProgress> CopyAsync(
         SwitchoverCatalog catalog, TableCopyRequest request, IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
-        return SwitchoverSession.GuardAsync("The copy", () => RunAsync(catalog, request, progress, cancellationToken));
+        return SwitchoverSession.GuardAsync("copying the tables", () => RunAsync(catalog, request, progress, cancellationToken));
     }
 
     /// <summary>Makes the next copy of a run take these tables again, whatever it remembers of them.</summary>
@@ -216,7 +216,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
                 }
                 catch (PostgresException e)
                 {
-                    throw SwitchoverSession.Failure($"The copy of {part.Table.Name}", e);
+                    throw SwitchoverSession.Failure($"copying table {part.Table.Name}", e);
                 }
             }
 

@@ -40,7 +40,7 @@ internal static class TargetStatistics
         var empty = await FillAsync(databases.Target, views, cancellationToken).ConfigureAwait(false);
         var rest = string.Join(", ", left.Concat(empty.Select(v => $"REFRESH MATERIALIZED VIEW {v.Key} ({v.Value})")));
         return $"{analyzed} tables analyzed, {views.Count - empty.Count} materialized views "
-            + $"filled{(rest.Length > 0 ? $"; still to do: {rest}" : "")}";
+            + $"refreshed{(rest.Length > 0 ? $"; run these manually on the target: {rest}" : "")}";
     }
 
     /// <summary>One view may read another that is not filled yet: those that fail are tried again as long as others succeed.</summary>

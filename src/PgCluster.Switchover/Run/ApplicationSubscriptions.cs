@@ -53,7 +53,8 @@ internal static class ApplicationSubscriptions
             && await Sql.ScalarAsync(connection, enabled, cancellationToken).ConfigureAwait(false) is { } names)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"subscription {names} would continue to write to the old database -- disable it and start again");
+                Reason.PlanStale,
+                $"subscription {names} would continue to write to the old database -- disable it, then run Start-PgSwitchover again");
         }
     }
 

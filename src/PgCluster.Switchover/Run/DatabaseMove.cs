@@ -22,7 +22,7 @@ internal sealed class DatabaseMove(
     private bool _isTurned;
     private bool _isCalledOff;
     private string? _waiting;
-    private string _failure = "the run has failed";
+    private string _failure = "the move failed";
 
     private SwitchoverOptions Options => definition.Options;
 
@@ -38,6 +38,8 @@ internal sealed class DatabaseMove(
 
     private CancellationToken StopLost => Route?.StopLost ?? CancellationToken.None;
 
+    private string LagUnit => definition.Engine == SwitchoverEngine.Changelog ? "rows" : "bytes";
+
     /// <summary>Only with the whole schema: a target that gets some schemas may serve others too.</summary>
     public static bool BringsSettings(SwitchoverOptions options) => options is { CopySchema: true, Schemas.Count: 0 };
 
@@ -51,11 +53,11 @@ internal sealed class DatabaseMove(
         () =>
         {
             Plan = Plan with { NeedsCluster = Options.Stop == SwitchoverStop.Pooler };
-            Step("announce", "gather the nodes of the application and begin", [from],
+            Step("announce", "announce the move to the application instances", [from],
                 limits.HelloWindow + (4 * limits.ResetTimeout) + limits.GuardLockTimeout,
-                ct => Nodes.BeginAsync(ct), undo: ("tell them that it is off", CallOffAsync));
-            Step("lock", "take the executor's lock and mark the source as in progress", [from], limits.GuardLockTimeout,
-                Observed(ct => Site.LockAsync(ct)), undo: ("mark it as idle", null), atEnd: ct => Site.UnlockAsync(ct));
+                ct => Nodes.BeginAsync(ct), undo: ("announce the cancellation", CallOffAsync));
+            Step("lock", "acquire the move's lock and record the move as in progress", [from], limits.GuardLockTimeout,
+                Observed(ct => Site.LockAsync(ct)), undo: ("record the move as idle", null), atEnd: ct => Site.UnlockAsync(ct));
             if (!definition.Rollback)
             {
                 AddCopySteps(from, to);
@@ -86,96 +88,105 @@ internal sealed class DatabaseMove(
     {
         if (Options.Stop == SwitchoverStop.Pooler)
         {
-            GuardedStep("rehearse", "ask the poolers whether they could lead to the target", null, limits.GuardLockTimeout, RehearseAsync);
+            GuardedStep("rehearse", "check that the poolers can point to the target", null, limits.GuardLockTimeout, RehearseAsync);
         }
 
         if (Options.CopyRoles)
         {
             WatchedStep(
-                "roles", "make the roles that the target's server lacks", to, limits.GuardLockTimeout, ct => Site.BringRolesAsync(ct));
+                "roles", "create the missing roles on the target server", to, limits.GuardLockTimeout, ct => Site.BringRolesAsync(ct));
         }
 
         if (Options.CopySchema)
         {
-            WatchedStep("schema", "bring tables and types over", to, NoHurry, ct => Site.BringSchemaAsync(ct));
+            WatchedStep("schema", "create tables and types on the target", to, NoHurry, ct => Site.BringSchemaAsync(ct));
         }
 
         if (BringsSettings(Options))
         {
             WatchedStep(
-                "settings", "bring the settings and rights of the database over", to, limits.GuardLockTimeout,
+                "settings", "copy the database's settings and privileges", to, limits.GuardLockTimeout,
                 ct => Site.BringSettingsAsync(ct));
         }
 
-        WatchedStep(StepNames.Track, $"keep every change from here on ({definition.Engine})", from, NoHurry, ct => Rows.TrackAsync(ct));
         WatchedStep(
-            "copy", $"copy every row, {Options.Jobs} at a time", to, NoHurry, ct => Rows.CopyAsync(new CopyProgress(Nodes, _progress), ct));
+            StepNames.Track, $"start recording changes on the source (engine {definition.Engine})", from, NoHurry,
+            ct => Rows.TrackAsync(ct));
+        WatchedStep(
+            "copy", $"copy all rows with {Options.Jobs} parallel jobs", to, NoHurry,
+            ct => Rows.CopyAsync(new CopyProgress(Nodes, _progress), ct));
         if (Options.CopySchema)
         {
             WatchedStep("indexes", "build indexes, constraints and triggers", to, NoHurry, ct => Site.FinishSchemaAsync(ct));
         }
 
-        WatchedStep("analyze", "gather statistics for the planner and fill materialized views", to, NoHurry, ct => Site.AnalyzeAsync(ct));
-        WatchedStep("compare", "compare the definitions of both sides", to, NoHurry, ct => Site.CompareAsync(ct));
+        WatchedStep("analyze", "analyze the tables and refresh materialized views", to, NoHurry, ct => Site.AnalyzeAsync(ct));
+        WatchedStep("compare", "compare the object definitions of source and target", to, NoHurry, ct => Site.CompareAsync(ct));
     }
 
     /// <summary>Their undos run after writers were released, and so may take their time.</summary>
     private void AddCatchUpSteps(string from, string to)
     {
         WatchedStep("objects", "copy the large objects", to, NoHurry, ct => Site.CopyLargeObjectsAsync(ct));
-        WatchedStep("guard", "create the triggers that will refuse writes", from, NoHurry, ct => Site.GuardAsync(ct));
-        WatchedStep("catchup", $"apply what changed until less than {Options.MaxLag} is missing", to, NoHurry, ct => Rows.CatchUpAsync(ct));
+        WatchedStep("guard", "create the triggers that reject writes after the cutover", from, NoHurry, ct => Site.GuardAsync(ct));
+        WatchedStep(
+            "catchup", $"apply changes until the lag is at most {Options.MaxLag} {LagUnit}", to, NoHurry, ct => Rows.CatchUpAsync(ct));
         if (Options.Verify != SwitchoverVerify.None)
         {
-            WatchedStep("verify", $"compare both sides at one moment ({Options.Verify}); writers wait for that moment only", to, NoHurry,
+            WatchedStep("verify", $"compare the rows of source and target ({Options.Verify}); blocks writes briefly", to, NoHurry,
                 ct => Site.VerifyAsync(Rows.DrainAsync, ct));
         }
 
-        GuardedStep("prepare", "disable the source's subscriptions, and cancel autovacuum", [from], NoHurry,
-            ct => Site.PrepareStopAsync(ct), undo: ("enable them again", ct => Site.UndoPrepareStopAsync(ct)));
+        GuardedStep("prepare", "disable the source's subscriptions and cancel autovacuum", [from], NoHurry,
+            ct => Site.PrepareStopAsync(ct), undo: ("enable the subscriptions", ct => Site.UndoPrepareStopAsync(ct)));
         WatchedStep(
-            "catchup", "apply what changed meanwhile", to, NoHurry, ct => Rows.CatchUpAsync(ct),
-            undo: ("let changes flow to the target", FollowAgainAsync));
+            "catchup", "apply the latest changes", to, NoHurry, ct => Rows.CatchUpAsync(ct),
+            undo: ("resume replication to the target", FollowAgainAsync));
     }
 
     private void AddSwitchSteps(string from, string to)
     {
         var wait = limits.GuardLockTimeout;
-        GuardedStep("pause", "let the nodes pause their applications", [from], limits.PauseTimeout,
-            ct => Nodes.PauseAsync(ct), undo: ("let them go on", CallOffAsync));
+        GuardedStep("pause", "pause the application instances", [from], limits.PauseTimeout,
+            ct => Nodes.PauseAsync(ct), undo: ("resume the application instances", CallOffAsync));
         if (Options.Stop == SwitchoverStop.Pooler)
         {
-            GuardedStep(StepNames.Route, "announce to the poolers where they will lead", null, wait,
-                ct => Route!.PrepareAsync(ct), undo: ("withdraw it", ct => Route!.ReleaseAsync(ct)));
-            GuardedStep(StepNames.Stop, "pause the poolers", null, LongestStop, ct => Route!.StopAsync(ct), undo: ("resume them", null));
+            GuardedStep(StepNames.Route, "announce the redirect to the poolers", null, wait,
+                ct => Route!.PrepareAsync(ct), undo: ("withdraw the redirect", ct => Route!.ReleaseAsync(ct)));
+            GuardedStep(
+                StepNames.Stop, "pause the poolers", null, LongestStop, ct => Route!.StopAsync(ct), undo: ("resume the poolers", null));
         }
 
-        GuardedStep(StepNames.Fence, $"lock the tables against every writer{(Options.Stop == SwitchoverStop.Gate ? ", gates first" : "")}",
+        GuardedStep(
+            StepNames.Fence,
+            $"{(Options.Stop == SwitchoverStop.Gate ? "wait for the application's open connections, then " : "")}"
+            + "lock the tables against writes",
             [from], LongestStop,
-            ct => Site.FenceAsync(ct), undo: ("let them go on", ct => Site.UnfenceAsync(ct)));
+            ct => Site.FenceAsync(ct), undo: ("unlock the tables", ct => Site.UnfenceAsync(ct)));
         FencedStep("drain", "apply the last changes", to, ct => Rows.DrainAsync(ct));
-        FencedStep("objects", "copy the last changes of large objects", to, ct => Site.CopyLargeObjectsAsync(ct));
+        FencedStep("objects", "copy the last changes to large objects", to, ct => Site.CopyLargeObjectsAsync(ct));
         FencedStep("sequences", "set every sequence to the source's position", to, ct => Site.CopySequencesAsync(ct));
         FencedStep(
-            "turn", Options.WayBack ? "keep from here on what changes on the target" : "end the flow", to, TurnAsync,
-            undo: ("let it flow again", null));
-        FencedStep("open", "let the target take writes", to, ct => Site.OpenTargetAsync(ct), undo: ("", CloseQuicklyAsync));
+            "turn", Options.WayBack ? "start recording the target's changes for a rollback" : "stop replication to the target", to,
+            TurnAsync,
+            undo: ("resume replication to the target", null));
+        FencedStep("open", "allow writes on the target", to, ct => Site.OpenTargetAsync(ct), undo: ("", CloseQuicklyAsync));
         Step(
-            StepNames.Flip, "flip the pointer and refuse writes on the source, in one transaction", [from], LongestStop,
+            StepNames.Flip, "commit the cutover: the target becomes active and the source rejects writes", [from], LongestStop,
             Observed(FlipAsync), pointOfNoReturn: true);
         if (Options.Stop == SwitchoverStop.Pooler)
         {
-            Step("repoint", "lead the poolers to the target", null, LongestStop, Flipped(ct => Route!.SwitchAsync(ct)));
-            Step(StepNames.Resume, "let the poolers' clients go on", null, LongestStop, Flipped(ct => Route!.ReleaseAsync(ct)));
+            Step("repoint", "repoint the poolers to the target", null, LongestStop, Flipped(ct => Route!.SwitchAsync(ct)));
+            Step(StepNames.Resume, "resume the poolers", null, LongestStop, Flipped(ct => Route!.ReleaseAsync(ct)));
         }
 
-        Step("done", "tell the nodes", [from], wait, Flipped(ct => Nodes.FinishAsync(ct)));
+        Step("done", "notify the application instances", [from], wait, Flipped(ct => Nodes.FinishAsync(ct)));
 
         // Sequences and the change log's triggers go one by one, and there may be thousands.
         Step(
-            "seal", "stop the sequences and large objects of the old database", [from], 10 * wait,
+            "seal", "block writes to the old database's sequences and large objects", [from], 10 * wait,
             Flipped(Observed(ct => Site.SealAsync(ct), wait)));
-        Step(StepNames.Back, Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind",
+        Step(StepNames.Back, Options.WayBack ? "start reverse replication to the old database" : "remove the move's replication objects",
             [from], 10 * wait,
             Flipped(FlowBackAsync));
     }
@@ -203,13 +214,14 @@ internal sealed class DatabaseMove(
                 Remember(e);
                 throw;
             }
-        }, undo.Run is { } action ? (undo.Text!, ct => SwitchoverSession.GuardAsync("A statement", () => action(ct))) : undo);
+        }, undo.Run is { } action ? (undo.Text!, ct => SwitchoverSession.GuardAsync("an SQL statement", () => action(ct))) : undo);
 
     /// <summary>A guarded step that also ends when the schema changes.</summary>
     private void WatchedStep(
         string name, string text, string side, TimeSpan budget, StepAction run, (string, StepAction?) undo = default) =>
         GuardedStep(
-            name, text, [side], budget, ct => Site.WatchAsync(t => SwitchoverSession.GuardAsync("A statement", () => run(t)), ct), undo);
+            name, text, [side], budget, ct => Site.WatchAsync(t => SwitchoverSession.GuardAsync("an SQL statement", () => run(t)), ct),
+            undo);
 
     /// <summary>A guarded step for which writers wait.</summary>
     private void FencedStep(string name, string text, string side, StepAction run, (string, StepAction?) undo = default) =>
@@ -220,7 +232,7 @@ internal sealed class DatabaseMove(
     {
         _waiting = null;
         return SwitchoverSession.GuardAsync(
-            "A statement", () => Site.WatchLocksAsync(run.Invoke, patience ?? TimeSpan.MaxValue, Report, cancellationToken));
+            "an SQL statement", () => Site.WatchLocksAsync(run.Invoke, patience ?? TimeSpan.MaxValue, Report, cancellationToken));
 
         void Report(string? waiting)
         {
@@ -235,7 +247,7 @@ internal sealed class DatabaseMove(
 
     private Task<string> CallOffAsync(CancellationToken cancellationToken) =>
         Interlocked.Exchange(ref _isCalledOff, true)
-            ? Task.FromResult("they were told before")
+            ? Task.FromResult("the cancellation was already announced")
             : Nodes.CancelAsync(_failure, cancellationToken);
 
     private Task<string> TurnAsync(CancellationToken cancellationToken)
@@ -249,11 +261,11 @@ internal sealed class DatabaseMove(
         using var limit = new TimeLimit(QuickUndo, Time, cancellationToken);
         try
         {
-            return await SwitchoverSession.GuardAsync("A statement", () => Site.CloseTargetAsync(limit.Token)).ConfigureAwait(false);
+            return await SwitchoverSession.GuardAsync("an SQL statement", () => Site.CloseTargetAsync(limit.Token)).ConfigureAwait(false);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            return "postponed until writers are released";
+            return "postponed until writes on the source are unblocked";
         }
     }
 
@@ -261,7 +273,7 @@ internal sealed class DatabaseMove(
     {
         if (!_isTurned)
         {
-            return "they flow as before";
+            return "replication to the target was not stopped";
         }
 
         await Site.CloseTargetAsync(cancellationToken).ConfigureAwait(false);
@@ -280,7 +292,7 @@ internal sealed class DatabaseMove(
         }
         catch (PgClusterException e) when (e.Reason == Reason.BlockedBySessions)
         {
-            return $"the cleanup is left to Complete-PgSwitchover: it was {_waiting}";
+            return $"the cleanup timed out and is left to Complete-PgSwitchover; it was {_waiting}";
         }
     }
 
@@ -298,9 +310,9 @@ internal sealed class DatabaseMove(
     }
 
     private string? WhyOff() =>
-        Nodes.CalledOff.IsCancellationRequested ? Nodes.CalledOffBecause ?? "the nodes called it off"
-        : StopLost.IsCancellationRequested ? "a pooler no longer holds its clients back"
-        : Site.FenceLost.IsCancellationRequested ? "the session that held the tables locked was lost"
+        Nodes.CalledOff.IsCancellationRequested ? Nodes.CalledOffBecause ?? "the move was cancelled"
+        : StopLost.IsCancellationRequested ? "a pooler is no longer paused"
+        : Site.FenceLost.IsCancellationRequested ? "the session that held the table locks was lost"
         : null;
 
     /// <summary>
@@ -311,7 +323,7 @@ internal sealed class DatabaseMove(
         ? run(cancellationToken)
         : throw new PgClusterException(
             Reason.NeedsOperator,
-            "left out: it is not known whether the pointer was flipped; Get-PgSwitchover says so as soon as the source answers");
+            "skipped, because it is unknown whether the cutover was committed -- run Get-PgSwitchover when the source responds");
 
     private async Task<string> FlipAsync(CancellationToken cancellationToken)
     {
@@ -335,22 +347,24 @@ internal sealed class DatabaseMove(
     }
 
     /// <summary>For whoever asks for the status later. The lines after the first may quote rows.</summary>
-    private void Remember(PgClusterException error) => _failure = $"the run has failed: {error.Message.Split('\n')[0]}";
+    private void Remember(PgClusterException error) => _failure = $"the move failed: {error.Message.Split('\n')[0]}";
 
     /// <summary>The default remedies of these reasons are about a cluster's nodes, and a move may have no cluster.</summary>
     private static string? RemedyOf(OperationReport report) => report switch
     {
         { Outcome: OperationOutcome.NeedsOperator } =>
-            "Get-PgSwitchover shows the database in charge, and the report the steps that failed.",
+            "Run Get-PgSwitchover to see which database is active. The report lists the steps that failed.",
         { ErrorReason: Reason.StepTimeout } =>
-            "Remove what delayed the step, or raise its timeout with -Limit. Then run Start-PgSwitchover again.",
+            "Remove the cause of the delay, or raise the timeout with -Limit. Then run Start-PgSwitchover again.",
         { ErrorReason: Reason.PlanStale or Reason.PostgresUnavailable or Reason.BlockedBySessions } =>
-            "Correct what the message names, check the state with Get-PgSwitchover, and run Start-PgSwitchover again.",
+            "Correct the error, check the state with Get-PgSwitchover, and run Start-PgSwitchover again.",
         _ => null,
     };
 
     private string WhoWasInTheWay(OperationReport report) =>
-        _waiting is { } waiting && !_isFlipped && !report.Error!.Contains(waiting, StringComparison.Ordinal) ? $"; it was {waiting}" : "";
+        _waiting is { } waiting && !_isFlipped && !report.Error!.Contains(waiting, StringComparison.Ordinal)
+            ? $"; the step was {waiting}"
+            : "";
 
     /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
     private string LeftBehind(OperationReport report) =>
@@ -358,10 +372,9 @@ internal sealed class DatabaseMove(
             && report.Steps.Any(s => s.Name == StepNames.Track && (s.Succeeded || report.ErrorReason == Reason.SchemaChanged))
             ? " ("
                 + (definition.Engine == SwitchoverEngine.Logical
-                    ? $"slot {RunLinks.Of(_parts!.RunId).Forward} keeps WAL"
+                    ? $"slot {RunLinks.Of(_parts!.RunId).Forward} retains WAL"
                     : "the change log grows")
-                + " on the source "
-                + "until Start-PgSwitchover goes on or Reset-PgSwitchover removes it)"
+                + " on the source until you run Start-PgSwitchover again or Reset-PgSwitchover)"
             : "";
 
     private static double? WriteStopSeconds(IReadOnlyList<StepReport> steps)

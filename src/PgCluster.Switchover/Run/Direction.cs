@@ -76,7 +76,7 @@ internal sealed class Direction : IAsyncDisposable
 
     internal PgClusterException NotPrepared() => new(
         Reason.SwitchoverNotReady,
-        $"no switchover was prepared from {Databases.SourceUri} to {Databases.TargetUri}: New-PgSwitchover does that");
+        $"no database move is prepared from {Databases.SourceUri} to {Databases.TargetUri} -- run New-PgSwitchover");
 
     /// <summary>
     /// The run that began in the source and has not moved it; null when there is none, or the row is of the run that led there.
@@ -161,7 +161,7 @@ internal sealed class Direction : IAsyncDisposable
         {
             var denied = e is PostgresException { SqlState: ['2', '8', ..] or PostgresErrorCodes.InsufficientPrivilege };
             throw new PgClusterException(
-                denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {DriverError.Describe(e)}", e);
+                denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"could not access the {name}: {DriverError.Describe(e)}", e);
         }
     }
 

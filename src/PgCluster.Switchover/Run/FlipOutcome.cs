@@ -41,12 +41,12 @@ internal static class FlipOutcome
 
         throw new PgClusterException(
             Reason.NeedsOperator,
-            Invariant($"it is not known whether the cutover was committed: {DriverError.Describe(cause)}, and the source did not say ")
-                + Invariant($"within {Budget.TotalSeconds} s")
-                + " -- Get-PgSwitchover shows the database in charge as soon as the source answers",
+            $"it is unknown whether the cutover was committed: {DriverError.Describe(cause)}; "
+            + Invariant($"the source did not confirm the outcome within {Budget.TotalSeconds} s")
+            + " -- when the source responds, run Get-PgSwitchover to see which database is active",
             cause);
     }
 
     internal static PgClusterException NotFlipped(Exception cause) =>
-        new(Reason.PlanStale, $"the pointer was not flipped: {DriverError.Describe(cause)}", cause) { IsUndoSafe = true };
+        new(Reason.PlanStale, $"the cutover was not committed: {DriverError.Describe(cause)}", cause) { IsUndoSafe = true };
 }

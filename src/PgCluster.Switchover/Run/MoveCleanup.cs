@@ -47,7 +47,7 @@ internal sealed class MoveCleanup(Direction way, SwitchoverLimits limits, TimePr
     /// <summary>Cleaning up needs strong locks. A session that keeps one away for too long is named.</summary>
     private Task<bool> CleanUpAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken) =>
         SwitchoverSession.GuardAsync(
-            "Cleaning up",
+            "removing the move's objects",
             () => new LockWaits(Databases, time).WatchAsync(async token =>
             {
                 await work(token).ConfigureAwait(false);

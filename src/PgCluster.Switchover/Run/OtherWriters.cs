@@ -27,7 +27,7 @@ internal sealed class OtherWriters(
         {
             await ApplicationSubscriptions.DisableAsync(source, Options, time, cancellationToken).ConfigureAwait(false);
             var disabled = await ApplicationSubscriptions.DescribeAsync(source, cancellationToken).ConfigureAwait(false);
-            return disabled.Count == 0 ? "no subscription writes to the tables" : string.Join("; ", disabled);
+            return disabled.Count == 0 ? "no subscription writes to the moved tables" : string.Join("; ", disabled);
         }, cancellationToken).ConfigureAwait(false);
     }
 
@@ -40,7 +40,7 @@ internal sealed class OtherWriters(
                 ? Sql.OnAsync(databases.Target, target => SealAsync(target, cancellationToken), cancellationToken)
                 : Task.CompletedTask)
             .ConfigureAwait(false);
-        return "subscriptions and sequences are as before";
+        return "subscriptions and sequences were restored";
     }
 
     internal async Task<string> CopySequencesAsync(IFencedSource fence, CancellationToken cancellationToken)
@@ -54,7 +54,7 @@ internal sealed class OtherWriters(
                 .ConfigureAwait(false);
         }
 
-        return $"{catalog.Sequences.Count} sequences";
+        return $"{catalog.Sequences.Count} sequences set";
     }
 
     /// <summary>After the cutover: seals the source, and accounts for what it took until then.</summary>
@@ -77,14 +77,16 @@ internal sealed class OtherWriters(
             {
                 throw new PgClusterException(
                     Reason.NeedsOperator,
-                    $"large objects were written to {databases.SourceUri} during the cutover and were not carried: "
-                        + $"{List(late)} -- copy them by hand");
+                    $"large objects were written to {databases.SourceUri} during the cutover and were not copied: "
+                        + $"{List(late)} -- copy them to the target manually");
             }
 
             var open = SequenceNames.Except(called.Keys).ToList();
-            return $"{called.Count} sequences give out no more values"
-                + (open.Count > 0 ? $"; these still do: {List(open)}" : "")
-                + (twice.Count > 0 ? $"; both databases gave out values during the cutover, which may be the same: {List(twice)}" : "");
+            return $"{called.Count} sequences of the old database are blocked"
+                + (open.Count > 0 ? $"; these could not be blocked: {List(open)}" : "")
+                + (twice.Count > 0
+                    ? $"; these were used in both databases during the cutover and may have returned duplicate values: {List(twice)}"
+                    : "");
         }, cancellationToken), cancellationToken);
 
     private static string List<T>(List<T> all) => string.Join(", ", all.Take(Listed)) + (all.Count > Listed ? " and more" : "");

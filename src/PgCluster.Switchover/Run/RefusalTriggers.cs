@@ -28,7 +28,7 @@ internal static class RefusalTriggers
         WHERE c.relkind = 'p'
         """;
 
-    internal static string MessageFor(LibpqUri next) => $"this database was switched over: the application's database is {next} now";
+    internal static string MessageFor(LibpqUri next) => $"this database no longer accepts writes: the application was moved to {next}";
 
     /// <summary>
     /// The tables and their partitioned parents, as SQL: a statement trigger fires only on the table that the statement names.

@@ -36,22 +36,22 @@ internal sealed class SwitchoverGuards
     {
         SwitchoverGuard.InProgress => Block(
             _limits.GuardLockTimeout, _limits.GuardIdleTimeout, isLocal: true,
-            Try("pg_try_advisory_xact_lock_shared", _limits.MigrationLock, Migrating, "a migration is running"),
-            Try("pg_try_advisory_xact_lock", _limits.ExecutorLock, ExecutorBusy, "somebody else executes a switchover"),
+            Try("pg_try_advisory_xact_lock_shared", _limits.MigrationLock, Migrating, "a schema migration is running"),
+            Try("pg_try_advisory_xact_lock", _limits.ExecutorLock, ExecutorBusy, "another client is running a move"),
             State("= 'in_progress'")),
         SwitchoverGuard.StopTheWorld => Block(
             _limits.LockTimeout, _limits.IdleInTransactionTimeout, isLocal: true,
-            Try("pg_try_advisory_xact_lock_shared", _limits.MigrationLock, Migrating, "a migration is running"),
+            Try("pg_try_advisory_xact_lock_shared", _limits.MigrationLock, Migrating, "a schema migration is running"),
             Wait("pg_advisory_xact_lock", _limits.GlobalLock),
             State("= 'in_progress'")),
         SwitchoverGuard.Session => Block(
             _limits.GuardLockTimeout, _limits.GuardIdleTimeout, isLocal: false,
-            Try("pg_try_advisory_lock_shared", _limits.MigrationLock, Migrating, "a migration is running"),
-            Try("pg_try_advisory_lock", _limits.ExecutorLock, ExecutorBusy, "somebody else executes a switchover"),
+            Try("pg_try_advisory_lock_shared", _limits.MigrationLock, Migrating, "a schema migration is running"),
+            Try("pg_try_advisory_lock", _limits.ExecutorLock, ExecutorBusy, "another client is running a move"),
             State("<> 'use_next_db'")),
         _ => Block(
             _limits.GuardLockTimeout, _limits.GuardIdleTimeout, isLocal: false,
-            Try("pg_try_advisory_lock_shared", _limits.MigrationLock, Migrating, "a migration is running"),
+            Try("pg_try_advisory_lock_shared", _limits.MigrationLock, Migrating, "a schema migration is running"),
             Wait("pg_advisory_lock", _limits.ExecutorLock),
             State("<> 'use_next_db'")),
     };
@@ -80,15 +80,13 @@ internal sealed class SwitchoverGuards
     /// </summary>
     public static PgClusterException? Explain(PostgresException exception) => exception.SqlState switch
     {
-        Migrating or ExecutorBusy => new(Reason.LockHeld, $"The switchover cannot go on: {exception.MessageText}.", exception),
-        WrongState => new(Reason.SwitchoverNotReady, $"The switchover cannot go on: {exception.MessageText}.", exception),
-        Stale => new(Reason.StaleDatabase, $"The switchover cannot go on: {exception.MessageText}.", exception),
+        Migrating or ExecutorBusy => new(Reason.LockHeld, $"the database move cannot continue: {exception.MessageText}", exception),
+        WrongState => new(Reason.SwitchoverNotReady, $"the database move cannot continue: {exception.MessageText}", exception),
+        Stale => new(Reason.StaleDatabase, $"the database move cannot continue: {exception.MessageText}", exception),
         SwitchoverSql.LockNotAvailable => new(
             Reason.BlockedBySessions,
-            "The switchover cannot go on: connections in use did not finish within the lock timeout; nothing changed.", exception),
-        SwitchoverSql.UndefinedTable => new(
-            Reason.InvalidConfiguration, $"The database has no schema {SwitchoverSql.Schema}: no switchover was prepared in it.",
-            exception),
+            "the database move cannot continue: other sessions did not release their locks within the lock timeout", exception),
+        SwitchoverSql.UndefinedTable => new(Reason.InvalidConfiguration, SwitchoverSql.NotPrepared, exception),
         _ => null,
     };
 
@@ -115,7 +113,7 @@ internal sealed class SwitchoverGuards
           if found is null or not found {condition} then
             raise exception using
               errcode = case when found = 'use_next_db' then '{Stale}' else '{WrongState}' end,
-              message = 'switchover state is ' || coalesce(found, 'missing');
+              message = 'the state of the move is ' || coalesce(found, 'missing');
           end if;
         """;
 

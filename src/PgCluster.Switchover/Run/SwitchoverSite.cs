@@ -25,7 +25,7 @@ internal sealed class SwitchoverSite(
     private NpgsqlConnection? _session;
     private WriteFence? _fence;
 
-    private NpgsqlConnection Session => _session ?? throw new InvalidOperationException("the executor's lock is not held");
+    private NpgsqlConnection Session => _session ?? throw new InvalidOperationException("the move's lock is not held");
 
     private WriteFence Fence => _fence ?? throw new InvalidOperationException("the tables are not locked");
 
@@ -56,14 +56,14 @@ internal sealed class SwitchoverSite(
         await ApplicationSubscriptions.EnableAsync(_session, cancellationToken).ConfigureAwait(false);
         await _opening.MuteAsync(cancellationToken).ConfigureAwait(false);
         _relations = await RefusalTriggers.RelationsAsync(_session, catalog.Tables, cancellationToken).ConfigureAwait(false);
-        return Invariant($"lock {limits.ExecutorLock} held by backend {_session.ProcessID}");
+        return Invariant($"advisory lock {limits.ExecutorLock} is held by backend {_session.ProcessID}");
     }
 
     public async Task<string> UnlockAsync(CancellationToken cancellationToken)
     {
         if (_session is not { } session)
         {
-            return "was not held";
+            return "the lock was not held";
         }
 
         _session = null;
@@ -74,15 +74,15 @@ internal sealed class SwitchoverSite(
                     + $"'in_progress' AND run_id = '{runId}'";
             if (await Sql.ExecuteAsync(session, idle, cancellationToken).ConfigureAwait(false) != 1)
             {
-                return "the target is in charge";
+                return "the target is active";
             }
 
             await NewTableRefusal.EndAsync(session, cancellationToken).ConfigureAwait(false);
-            return "the source stays in charge and is marked as idle";
+            return "the source remains active, and the move is recorded as idle";
         }
         catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
         {
-            return "the session was lost, and its lock with it";
+            return "the session was lost, which released the lock";
         }
         finally
         {
@@ -118,7 +118,7 @@ internal sealed class SwitchoverSite(
         var target = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);
         var there = target.Tables.Select(t => t.Name).ToHashSet();
         return catalog.Tables.Any(t => !t.OfExtension) && catalog.Tables.All(t => there.Contains(t.Name))
-            ? "brought over before"
+            ? "the tables already exist from the interrupted move"
             : await BringSchemaFirstAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -202,7 +202,7 @@ internal sealed class SwitchoverSite(
             await fence.DisposeAsync().ConfigureAwait(false);
         }
 
-        return "writers go on";
+        return "writes are unblocked";
     }
 
     public Task UseAsync(Func<NpgsqlConnection, Task> use) => Fence.UseAsync(use);
@@ -235,8 +235,8 @@ internal sealed class SwitchoverSite(
         }
 
         _fence = null;
-        return $"{databases.SourceUri} refuses writes, {databases.TargetUri} is in charge"
-            + (warning is null ? "" : $"; the source's standbys may not know that yet: {warning}");
+        return $"{databases.SourceUri} rejects writes, and {databases.TargetUri} is active"
+            + (warning is null ? "" : $"; the source's standbys may not have received the cutover yet: {warning}");
 
         async Task LastAsync(NpgsqlConnection source)
         {

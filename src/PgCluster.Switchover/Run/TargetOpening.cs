@@ -38,12 +38,12 @@ internal sealed class TargetOpening(SwitchoverDatabases databases, SwitchoverCat
         await ReplicaTriggers.RestoreAsync(target, cancellationToken).ConfigureAwait(false);
         await EventTriggers.RestoreAsync(target, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
-        return _left is null ? "it takes writes" : "it takes writes again";
+        return _left is null ? "the target accepts writes" : "the target accepts writes again";
     }, cancellationToken);
 
     /// <summary>Can be repeated.</summary>
     internal Task<string> CloseAsync(CancellationToken cancellationToken) =>
-        !_isTried ? Task.FromResult("the target is as it was") : Sql.OnAsync(
+        !_isTried ? Task.FromResult("the target was not changed") : Sql.OnAsync(
             databases.Target,
             async target =>
             {
@@ -63,7 +63,7 @@ internal sealed class TargetOpening(SwitchoverDatabases databases, SwitchoverCat
 
                 await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
                 _isTried = false;
-                return _left is null ? "nobody was sent there" : "it refuses writes again";
+                return _left is null ? "no client was redirected to the target" : "the target rejects writes again";
             },
             cancellationToken);
 

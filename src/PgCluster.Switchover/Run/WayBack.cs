@@ -35,25 +35,25 @@ internal static class WayBack
         var lost = $"SELECT 1 FROM pg_replication_slots s WHERE slot_name = '{link}' AND to_jsonb(s) ->> 'wal_status' = 'lost'";
         var disabled = $"SELECT 'is disabled' FROM pg_subscription WHERE subname = '{link}' AND NOT subenabled";
         var failing = $"""
-            SELECT 'has failed ' || apply_error_count || ' times and does not run' FROM pg_stat_subscription_stats s
+            SELECT 'has failed ' || apply_error_count || ' times and is not running' FROM pg_stat_subscription_stats s
             WHERE subname = '{link}' AND apply_error_count > 0 AND NOT EXISTS (
               SELECT FROM pg_stat_subscription w JOIN pg_stat_activity USING (pid) WHERE w.subid = s.subid AND (backend_start > now() - interval '2 s') IS NOT TRUE)
             """;
         if (await way.OnSourceAsync(c => Sql.ScalarAsync(c, lost, cancellationToken)).ConfigureAwait(false) is not null)
         {
             return new(
-                Name, CheckStatus.Failed, $"the way back is lost: {way.Databases.SourceUri} has given up slot {link}",
-                "Complete-PgSwitchover, and move the application by a switchover of its own", Reason.SwitchoverNotReady);
+                Name, CheckStatus.Failed, $"a rollback is no longer possible: {way.Databases.SourceUri} has invalidated slot {link}",
+                "run Complete-PgSwitchover; returning to the old database requires a new move", Reason.SwitchoverNotReady);
         }
 
         var problem = await way.OnTargetAsync(
             c => Sql.ScalarAsync(c, c.PostgreSqlVersion.Major >= 15 ? $"{disabled} UNION ALL {failing}" : disabled, cancellationToken))
             .ConfigureAwait(false);
         return problem is null
-            ? new(Name, CheckStatus.Passed, "nothing holds it up")
+            ? new(Name, CheckStatus.Passed, "no problem with reverse replication was found")
             : new(
-                Name, CheckStatus.Warning, $"the way back stands still: subscription {link} {problem}",
-                $"the server's log of {way.Databases.TargetUri} says why");
+                Name, CheckStatus.Warning, $"reverse replication has stopped: subscription {link} {problem}",
+                $"check the server log of {way.Databases.TargetUri}");
     }
 
     /// <summary>Whether the database that was left can still hold what the one in charge has.</summary>
@@ -62,7 +62,7 @@ internal static class WayBack
     /// <param name="runId">The run that led there.</param>
     public static Task<IReadOnlyList<PreflightCheck>> CheckAsync(
         Direction way, SwitchoverOptions options, Guid runId, CancellationToken cancellationToken) =>
-        SwitchoverSession.GuardAsync<IReadOnlyList<PreflightCheck>>("Comparing the schemas", async () =>
+        SwitchoverSession.GuardAsync<IReadOnlyList<PreflightCheck>>("comparing the schemas", async () =>
         {
             var (now, old) = (way.Databases.Source, way.Databases.Target);
             var connection = await now.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);

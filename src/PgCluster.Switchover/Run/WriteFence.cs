@@ -82,7 +82,8 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
             await last(_connection).ConfigureAwait(false);
             throw new PgClusterException(
                 Reason.SchemaChanged,
-                "a table is being made on the source, and would stay behind -- start again when that transaction has ended");
+                "an open transaction is creating a table on the source, which would not be moved"
+                + " -- run Start-PgSwitchover again when that transaction has finished");
         }
 
         var flip =
@@ -91,7 +92,7 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         if (await Sql.ExecuteAsync(_connection, flip, cancellationToken).ConfigureAwait(false) != 1)
         {
             throw new PgClusterException(
-                Reason.PlanStale, "the source's pointer is no longer in progress for this run: it was reset meanwhile");
+                Reason.PlanStale, "the move was reset while it was running: the source no longer records it as in progress");
         }
 
         await last(_connection).ConfigureAwait(false);
@@ -212,7 +213,7 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
             {
                 throw new PgClusterException(
                     Reason.BlockedBySessions,
-                    Invariant($"the tables could not be locked against writes within {_limits.LockTimeout.TotalSeconds:0.###} s"), e);
+                    Invariant($"could not lock the tables against writes within {_limits.LockTimeout.TotalSeconds:0.###} s"), e);
             }
         }
     }

@@ -51,7 +51,7 @@ internal static class DatabaseSettings
 
     /// <summary>The server repeats a value that it finds wrong, which may be a secret.</summary>
     internal static string WithoutValue(PostgresException e) =>
-        e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "a value is not valid there" : e.MessageText;
+        e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "a value is not valid on the target" : e.MessageText;
 
     /// <summary>Sets on the target what it lacks. What it refuses is reported, and ends nothing.</summary>
     internal static async Task<string> BringAsync(
@@ -80,8 +80,8 @@ internal static class DatabaseSettings
         databases.Target.Clear();
         var left = wanted.Except(await ReadAsync(databases.Target, cancellationToken).ConfigureAwait(false))
             .Select(s => s.Name + refused.GetValueOrDefault(s.Name)).ToList();
-        return $"{wanted.Count - left.Count} settings and rights are as on the "
-            + $"source{(left.Count > 0 ? $"; these are not: {string.Join(", ", left)}" : "")}";
+        return $"{wanted.Count - left.Count} settings and privileges match the source"
+            + (left.Count > 0 ? $"; these differ: {string.Join(", ", left)}" : "");
     }
 }
 

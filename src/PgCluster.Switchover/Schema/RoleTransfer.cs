@@ -25,7 +25,7 @@ internal static class RoleTransfer
             WHEN bool_or(admin_option) THEN ' WITH ADMIN OPTION' ELSE '' END, u.rolname
         FROM pg_auth_members m JOIN pg_roles r ON r.oid = roleid JOIN pg_roles u ON u.oid = member, to_jsonb(m) AS j
         WHERE (r.rolname = ANY (@roles) OR u.rolname = ANY (@roles))
-          -- Before PostgreSQL 16 a member can always become the role; from 16 on whoever makes a role administers it already.
+          -- Before PostgreSQL 16 a member can always become the role; from 16 on the creator of a role administers it already.
           AND (j ->> 'set_option' IS DISTINCT FROM 'false' OR (@options AND (u.rolname <> @maker OR (j ->> 'inherit_option')::bool)))
         GROUP BY r.rolname, u.rolname
         ORDER BY 1, 2
@@ -62,13 +62,13 @@ internal static class RoleTransfer
             catch (PostgresException e)
             {
                 throw new PgClusterException(
-                    Reason.PreflightFailed, $"role {role} cannot be made on the target: {DatabaseSettings.WithoutValue(e)}");
+                    Reason.PreflightFailed, $"could not create role {role} on the target: {DatabaseSettings.WithoutValue(e)}");
             }
         }
 
         await Sql.ExecuteAsync(connection, trial ? "ROLLBACK" : "COMMIT", cancellationToken).ConfigureAwait(false);
         var made = string.Join(", ", statements.Where(s => s.Text.StartsWith("CREATE", StringComparison.Ordinal)).Select(s => s.Role));
-        return made.Length == 0 ? "no role was missing" : $"made {made}{(withVerifiers ? "" : "; without passwords")}";
+        return made.Length == 0 ? "no role was missing" : $"created {made}{(withVerifiers ? "" : " without passwords")}";
     }
 
     /// <summary>The statements that create the missing roles, each with the role that it is about.</summary>

@@ -24,7 +24,7 @@ internal sealed class SchemaArchive : IDisposable
         SwitchoverDatabases databases, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
         var majors = await SwitchoverSession.GuardAsync(
-            "Reading the servers' versions",
+            "reading the server versions",
             () => Task.WhenAll(Sql.MajorAsync(databases.Source, cancellationToken), Sql.MajorAsync(databases.Target, cancellationToken)))
             .ConfigureAwait(false);
         var tool = await SchemaTool.FindAsync(majors[0], majors[1], time, cancellationToken).ConfigureAwait(false);
@@ -97,7 +97,7 @@ internal sealed class SchemaArchive : IDisposable
         NpgsqlDataSource database, LibpqUri uri, bool asReplica, CancellationToken cancellationToken) => ClientEnvironment.Of(
         uri,
         await SwitchoverSession.GuardAsync(
-            $"Connecting to {uri}", () => SessionDefaults.OptionsAsync(database, uri, asReplica, cancellationToken))
+            $"connecting to {uri}", () => SessionDefaults.OptionsAsync(database, uri, asReplica, cancellationToken))
             .ConfigureAwait(false));
 
     private async Task WriteAsync(CancellationToken cancellationToken)
@@ -144,7 +144,8 @@ internal sealed class SchemaArchive : IDisposable
         return code == 0 ? output
             : error.Contains("violates foreign key", StringComparison.Ordinal)
                 || error.Contains("could not create unique index", StringComparison.Ordinal)
-                ? throw new PgClusterException(Reason.DataRejected, $"{said} -- correct those rows on the source and start again")
+                ? throw new PgClusterException(
+                    Reason.DataRejected, $"{said} -- correct those rows on the source, then run Start-PgSwitchover again")
                 : throw new PgClusterException(Reason.PreflightFailed, said);
     }
 }

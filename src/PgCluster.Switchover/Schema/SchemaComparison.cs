@@ -147,7 +147,7 @@ internal static class SchemaComparison
                 Add(
                     $"{ours.Name}", "range", Range(ours), Range(other),
                     refuses: other.Minimum > ours.Minimum || other.Maximum < ours.Maximum, found);
-                Add($"{ours.Name}", "step", Step(ours), Step(other), refuses: false, found);
+                Add($"{ours.Name}", "increment", Step(ours), Step(other), refuses: false, found);
             }
         }
     }
@@ -208,7 +208,7 @@ internal static class SchemaComparison
         Invariant($"{sequence.Minimum} to {sequence.Maximum}");
 
     private static string Step(SwitchoverSequence sequence) =>
-        Invariant($"{sequence.Increment}{(sequence.Cycle ? " in a cycle" : "")}");
+        Invariant($"{sequence.Increment}{(sequence.Cycle ? " with CYCLE" : "")}");
 }
 
 /// <summary>Something that is not on the target as it is on the source.</summary>
@@ -225,7 +225,7 @@ internal sealed record SchemaDifference(string Where, string What, string Source
     {
         ("", "") => $"{Where}: {What}",
         (_, "") => $"{Where}: {What} {Source} is missing on the target",
-        ("", _) => $"{Where}: {What} {Target} is on the target only",
-        _ => $"{Where}: {What} {Source} is {Target} on the target",
+        ("", _) => $"{Where}: {What} {Target} exists only on the target",
+        _ => $"{Where}: {What} is {Source} on the source and {Target} on the target",
     };
 }

@@ -94,8 +94,8 @@ internal sealed record SchemaChanges(IReadOnlyList<string> Names, bool NeedsRese
 
     /// <summary>What to do about them.</summary>
     public string Remedy => NeedsReset
-        ? "Reset-PgSwitchover, and start again while no migration runs"
-        : "make the same change on the target; Start-PgSwitchover then goes on with what was copied";
+        ? "run Reset-PgSwitchover, then start the move again while no schema migration is running"
+        : "apply the same change to the target, then run Start-PgSwitchover again; copied rows are kept";
 
     /// <summary>Compares two looks at one database; null when they are the same.</summary>
     public static SchemaChanges? Between(IReadOnlyList<SchemaObject> before, IReadOnlyList<SchemaObject> now)
@@ -107,13 +107,16 @@ internal sealed record SchemaChanges(IReadOnlyList<string> Names, bool NeedsRese
             .OrderBy(o => (!o.Name.StartsWith("table ", StringComparison.Ordinal), !o.ShapesRows))
             .ThenBy(o => o.Name, StringComparer.Ordinal).ToList();
         return changed.Count == 0 ? null : new(
-            [.. changed.Select(o => $"{o.Name} {(!was.Contains(o.Name) ? "is new" : are.Contains(o.Name) ? "was changed" : "is gone")}")],
+            [
+                .. changed.Select(
+                    o => $"{o.Name} {(!was.Contains(o.Name) ? "was created" : are.Contains(o.Name) ? "was changed" : "was dropped")}")
+            ],
             changed.Exists(o => o.ShapesRows));
     }
 
     /// <summary>As the error that ends a run.</summary>
     public PgClusterException ToError() => new(
         Reason.SchemaChanged,
-        $"the source's schema changed during the run: {string.Join(", ", Names.Take(Listed))}{(Names.Count > Listed ? " and more" : "")} "
+        $"the source's schema changed during the move: {string.Join(", ", Names.Take(Listed))}{(Names.Count > Listed ? " and more" : "")} "
             + $"-- {Remedy}");
 }

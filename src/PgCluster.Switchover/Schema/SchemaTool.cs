@@ -57,13 +57,13 @@ internal static class SchemaToolRule
     /// <summary>Whether it works.</summary>
     public static PreflightCheck Check(int? tool, int source, int target)
     {
-        var against = tool is null ? "pg_dump is not installed here"
+        var against = tool is null ? "pg_dump is not installed on this machine"
             : tool < source ? $"pg_dump {tool} cannot read PostgreSQL {source}"
             : tool >= TransactionTimeout && target < TransactionTimeout ? $"pg_restore {tool} cannot write to PostgreSQL {target}"
             : null;
         var remedy = source >= TransactionTimeout && target < TransactionTimeout
-            ? "no version fits both servers: bring the schema over yourself, and leave CopySchema out"
-            : $"install the client programs of PostgreSQL {Math.Max(source, target)}, or put them on PATH";
+            ? "restore the schema yourself and omit -CopySchema, because no pg_dump version supports both servers"
+            : $"install the client programs of PostgreSQL {Math.Max(source, target)}, or add their directory to PATH";
         return against is null
             ? new("SchemaTool", CheckStatus.Passed, $"pg_dump {tool}")
             : new("SchemaTool", CheckStatus.Failed, against, remedy, Reason.MissingProgram);

@@ -103,7 +103,7 @@ internal sealed class SchemaTransfer(
         var entries = await PreDataEntriesAsync(archive, cancellationToken).ConfigureAwait(false);
         await archive.RestoreAsync(entries, ["--single-transaction"], asReplica: false, cancellationToken).ConfigureAwait(false);
         return Invariant(
-            $"tables and types brought over with pg_dump {archive.Tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
+            $"tables and types copied with pg_dump {archive.Tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
     /// <summary>
@@ -161,8 +161,9 @@ internal sealed class SchemaTransfer(
                 .ConfigureAwait(false);
         }
 
-        var said = Invariant($"{missing.Count} indexes, constraints and triggers made in {time.GetElapsedTime(began).TotalSeconds:0.0} s")
-            + (left > 0 ? Invariant($", {left} were there") : "");
+        var said = Invariant(
+            $"{missing.Count} indexes, constraints and triggers created in {time.GetElapsedTime(began).TotalSeconds:0.0} s")
+            + (left > 0 ? Invariant($"; {left} already existed") : "");
         try
         {
             var optional = (await archive.EntriesAsync(null, cancellationToken).ConfigureAwait(false)).FindAll(e => e.MayFail);
@@ -170,7 +171,7 @@ internal sealed class SchemaTransfer(
         }
         catch (PgClusterException e) when (e.Reason == Reason.PreflightFailed)
         {
-            said += $"; comments or default privileges were left out: {e.Message}";
+            said += $"; comments or default privileges were skipped: {e.Message}";
         }
 
         await archive.RestoreAsync(eventTriggers, ["--single-transaction"], asReplica: true, cancellationToken).ConfigureAwait(false);
@@ -186,7 +187,7 @@ internal sealed class SchemaTransfer(
     {
         if (Before is not { } before)
         {
-            return "nothing had been brought over";
+            return "no objects had been created on the target";
         }
 
         var now = await NamesAsync(databases.Target, Inventory, cancellationToken).ConfigureAwait(false);
@@ -198,7 +199,7 @@ internal sealed class SchemaTransfer(
         {
             // One at a time: a transaction over thousands of tables would need as many locks.
             await SwitchoverSession.GuardAsync(
-                $"Removing {name} from the target", () => Sql.ExecuteAsync(databases.Target, DropStatement(name), cancellationToken))
+                $"removing {name} from the target", () => Sql.ExecuteAsync(databases.Target, DropStatement(name), cancellationToken))
                 .ConfigureAwait(false);
         }
 
@@ -267,7 +268,7 @@ internal sealed class SchemaTransfer(
     /// </summary>
     private async Task<List<SchemaEntry>> ThereAsync(List<SchemaEntry> entries, string objects, CancellationToken cancellationToken)
     {
-        var ours = await SwitchoverSession.GuardAsync("Reading the source's catalog", () => IdentifyAsync(entries, cancellationToken))
+        var ours = await SwitchoverSession.GuardAsync("reading the source's catalog", () => IdentifyAsync(entries, cancellationToken))
             .ConfigureAwait(false);
         var theirs = (await NamesAsync(databases.Target, objects, cancellationToken).ConfigureAwait(false))
             .ToHashSet(StringComparer.Ordinal);
@@ -288,7 +289,7 @@ internal sealed class SchemaTransfer(
             .ToDictionary();
 
     private static Task<List<string>> NamesAsync(NpgsqlDataSource database, string sql, CancellationToken cancellationToken) =>
-        SwitchoverSession.GuardAsync("Reading the catalog", () => Sql.ListAsync(database, sql, cancellationToken));
+        SwitchoverSession.GuardAsync("reading the catalog", () => Sql.ListAsync(database, sql, cancellationToken));
 }
 
 /// <summary>

@@ -59,7 +59,8 @@ internal sealed class SchemaWatch(
         {
             throw new PgClusterException(
                 Reason.SchemaChanged,
-                $"a table is being made on the source, and would stay behind: {makers} -- start again when that transaction has ended");
+                $"an open transaction is creating a table on the source, which would not be moved: {makers}"
+                + " -- run Start-PgSwitchover again when that transaction has finished");
         }
 
         if (SchemaChanges.Between(outline, await SchemaOutline.ReadAsync(fenced, options, cancellationToken).ConfigureAwait(false))

@@ -100,7 +100,7 @@ internal sealed class SessionDefaults(string connectionString)
         }
         catch (OperationCanceledException e)
         {
-            throw new NpgsqlException("it took the login and answers no statement", e);
+            throw new NpgsqlException("the server accepted the login but does not respond to statements", e);
         }
     }
 

@@ -34,7 +34,7 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
 
     /// <summary>Whether both are on one running server. A system identifier does not tell: a copy of a server has the same.</summary>
     public Task<bool> AreOnOneServerAsync(CancellationToken cancellationToken) =>
-        SwitchoverSession.GuardAsync("Comparing the servers", async () =>
+        SwitchoverSession.GuardAsync("comparing the servers", async () =>
         {
             const string Server = "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_setting('port')";
             return await Sql.ScalarAsync(Source, Server, cancellationToken)
@@ -51,11 +51,11 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
     internal static Task<(string Host, int Port)> ServerOfAsync(
         LibpqUri uri, NpgsqlDataSource database, CancellationToken cancellationToken) =>
         uri.Servers is [var only] ? Task.FromResult(only) : SwitchoverSession.GuardAsync(
-            "Finding the primary", () => Sql.OnAsync(database, c => Task.FromResult((c.Host!.Trim('[', ']'), c.Port)), cancellationToken));
+            "finding the primary", () => Sql.OnAsync(database, c => Task.FromResult((c.Host!.Trim('[', ']'), c.Port)), cancellationToken));
 
     /// <summary>The server's system identifier; null when the role may not read it, as on some managed services.</summary>
     internal static Task<string?> SystemOfAsync(NpgsqlDataSource database, CancellationToken cancellationToken) =>
-        SwitchoverSession.GuardAsync<string?>("Reading the system identifier", async () =>
+        SwitchoverSession.GuardAsync<string?>("reading the system identifier", async () =>
         {
             try
             {
@@ -101,7 +101,7 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
         // A reset would bring the application's defaults back.
         settings.NoResetOnClose = true;
         return Builder(settings.ConnectionString).UsePhysicalConnectionInitializer(
-            _ => throw new NotSupportedException("sessions of a switchover are opened asynchronously"),
+            _ => throw new NotSupportedException("the sessions of a database move must be opened asynchronously"),
             new SessionDefaults(settings.ConnectionString).ApplyAsync)
             .Build();
     }

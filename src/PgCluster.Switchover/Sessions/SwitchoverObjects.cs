@@ -101,7 +101,8 @@ internal static class SwitchoverObjects
         var move = $"update pgcluster_switchover.state set current_state = '{next}', changed_at = now() where current_state = '{was}'";
         if (await Sql.ExecuteAsync(connection, move, cancellationToken).ConfigureAwait(false) != 1)
         {
-            throw new PgClusterException(Reason.SwitchoverNotReady, $"The switchover state is not {was}, so it cannot become {next}.");
+            throw new PgClusterException(
+                Reason.SwitchoverNotReady, $"could not change the state of the move to {next}: the current state is not {was}");
         }
     }
 
@@ -151,6 +152,7 @@ internal static class SwitchoverSql
     internal const string Channel = "pgcluster_switchover";
     internal const string UndefinedTable = "42P01";
     internal const string LockNotAvailable = "55P03";
+    internal const string NotPrepared = $"the database is not prepared for a move: it has no schema {Schema} -- run New-PgSwitchover";
 
     internal static string NameOf(SwitchoverPointer pointer) => pointer switch
     {
@@ -165,6 +167,6 @@ internal static class SwitchoverSql
         "in_progress" => SwitchoverPointer.InProgress,
         "use_next_db" => SwitchoverPointer.UseNextDb,
         _ => throw new PgClusterException(
-            Reason.InvalidConfiguration, $"{Schema}.state holds '{name}', which no version of PgCluster writes."),
+            Reason.InvalidConfiguration, $"{Schema}.state contains the unknown state '{name}'"),
     };
 }

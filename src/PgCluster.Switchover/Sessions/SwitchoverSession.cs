@@ -79,9 +79,8 @@ internal static class SwitchoverSession
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"Role {connection.UserName} may not set session_replication_role on {Where(connection)}: "
-                + $"it has to be a superuser there or, "
-                + "from PostgreSQL 15 on, be given GRANT SET ON PARAMETER session_replication_role.",
+                $"role {connection.UserName} may not set session_replication_role in {Where(connection)}"
+                + " -- connect as a superuser, or run GRANT SET ON PARAMETER session_replication_role (PostgreSQL 15 and later)",
                 e);
         }
     }
@@ -105,7 +104,7 @@ internal static class SwitchoverSession
     internal static string Where(NpgsqlConnection connection) => $"{connection.Host}:{connection.Port}/{connection.Database}";
 
     /// <summary>Makes errors of the driver those of the product.</summary>
-    /// <param name="what">What was being done, as a sentence begins.</param>
+    /// <param name="what">The activity, in lower case. The message continues with "failed".</param>
     /// <param name="action">Does it.</param>
     internal static async Task<T> GuardAsync<T>(string what, Func<Task<T>> action)
     {
@@ -124,7 +123,8 @@ internal static class SwitchoverSession
         cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
             ? new(
                 Reason.DataRejected,
-                $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target"
+                $"{what} failed: {data.SqlState} {data.MessageText}"
+                + " -- correct the rows on the source, or the constraint or column type that rejects them on the target"
                     + $"\n{data.Detail ?? data.Where}".TrimEnd(),
                 cause)
             : new(
