@@ -12,7 +12,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     private readonly List<OperationStep> _steps = [];
     private bool _hasRun;
 
-    public OperationPlan Plan { get => field ?? throw new InvalidOperationException("the plan comes first"); protected set; }
+    public OperationPlan Plan { get => field ?? throw new InvalidOperationException("the operation has no plan yet"); protected set; }
 
     protected TimeProvider Time => time;
 
@@ -31,7 +31,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
 
         if (Interlocked.Exchange(ref _hasRun, true))
         {
-            throw new PgClusterException(Reason.PlanStale, "the plan has been run already: make a new one");
+            throw new PgClusterException(Reason.PlanStale, "the plan has already been run; create a new plan");
         }
 
         var report = await RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);

@@ -11,9 +11,9 @@ internal static class DriverError
     {
         PostgresException or not NpgsqlException => error.Message,
         { InnerException: AggregateException each } =>
-            $"none of its hosts answers as a primary: {string.Join("; ", each.InnerExceptions.Select(Describe).Distinct())}",
+            $"none of the hosts responds as a primary: {string.Join("; ", each.InnerExceptions.Select(Describe).Distinct())}",
         _ when !error.Message.StartsWith("Exception while", StringComparison.Ordinal) => error.Message,
-        { InnerException: TimeoutException } => "the server did not answer in time; check that it is running and not overloaded",
+        { InnerException: TimeoutException } => "the server did not respond in time; check that it is running and not overloaded",
         { InnerException: AuthenticationException cause } =>
             $"the TLS handshake failed ({Reason(cause)}); check sslrootcert, and that the server's certificate is valid for the host name",
         { InnerException: EndOfStreamException } => "the server closed the connection unexpectedly",

@@ -66,7 +66,7 @@ internal sealed class LibpqParameters
     }
 
     /// <summary>The error for a connection string that cannot be used.</summary>
-    internal static PgClusterException Wrong(string what) => new(Reason.InvalidArgument, $"the connection URI cannot be used: {what}");
+    internal static PgClusterException Wrong(string what) => new(Reason.InvalidArgument, $"invalid connection URI: {what}");
 
     /// <summary>The keyword, with the variable or service that supplied it.</summary>
     internal string Name(string keyword) => _values.GetValueOrDefault(keyword).Source ?? keyword;
@@ -75,7 +75,7 @@ internal sealed class LibpqParameters
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     internal string? OneOf(string keyword, params string[] values) => !_values.TryGetValue(keyword, out var found) ? null
         : values.Contains(found.Value) ? found.Value
-        : throw Wrong($"{Name(keyword)} is none of {string.Join(", ", values)}");
+        : throw Wrong($"{Name(keyword)} must be one of {string.Join(", ", values)}");
 
     private void Add(string keyword, string? value, string source)
     {

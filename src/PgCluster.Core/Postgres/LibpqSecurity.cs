@@ -37,11 +37,12 @@ internal sealed class LibpqSecurity
         parameters.OneOf("channel_binding", "disable", "prefer", "require");
         parameters.OneOf("sslnegotiation", "postgres", "direct");
         var methods = parameters["require_auth"]?.Split(',') ?? [];
-        var fault = UsesSystemRoots && ModeName != "verify-full" ? $"{parameters.Name("sslrootcert")}=system needs sslmode=verify-full"
+        var fault = UsesSystemRoots && ModeName != "verify-full" ? $"{parameters.Name("sslrootcert")}=system requires sslmode=verify-full"
             : parameters["sslnegotiation"] == "direct" && Asked < SslMode.Require
-                ? $"{parameters.Name("sslnegotiation")}=direct needs sslmode=require or more"
+                ? $"{parameters.Name("sslnegotiation")}=direct requires sslmode=require, verify-ca or verify-full"
             : !methods.All(m => Methods.ContainsKey(m.StartsWith('!') ? m[1..] : m)) || methods.DistinctBy(m => m[0] == '!').Count() > 1
-                ? $"{parameters.Name("require_auth")} must list some of {string.Join(", ", Methods.Keys)}, either all or none with a '!'"
+                ? $"{parameters.Name("require_auth")} must list methods from {string.Join(", ", Methods.Keys)}, "
+                    + "and must negate either all of them or none with '!'"
             : null;
         if (fault is not null)
         {
@@ -91,30 +92,32 @@ internal sealed class LibpqSecurity
         var environment = _parameters.Environment;
         if (Verifies && !TrustsSystem && !File.Exists(RootFile))
         {
-            return $"{_parameters.Name("sslmode")} verifies the server, but the root certificate file {RootFile} does not exist; "
-                + "name the CA's file with sslrootcert, or use sslrootcert=system for a public CA";
+            return $"{_parameters.Name("sslmode")} requires server verification, but the root certificate file {RootFile} does not exist; "
+                + "set sslrootcert to the CA certificate file, or use sslrootcert=system for a public CA";
         }
 
         if (Verifies && !UsesSystemRoots && File.Exists(environment.InFolder("root.crl")))
         {
-            return $"the certificate revocation list {environment.InFolder("root.crl")} cannot be checked; "
-                + $"move it away to connect without it";
+            return $"certificate revocation lists are not supported, but {environment.InFolder("root.crl")} exists; "
+                + "rename the file to connect without it";
         }
 
         if (Mode != SslMode.Disable && !HasCertificate && DriverDefault("PGSSLCERT", "postgresql.crt") is { } other)
         {
-            return $"the connection is to use no client certificate, but the driver would load {other}; "
-                + $"unset PGSSLCERT or move the file away";
+            return $"the connection must not use a client certificate, but the driver would load {other}; "
+                + "unset PGSSLCERT or rename the file";
         }
 
         if (Verifies && TrustsSystem && DriverDefault("PGSSLROOTCERT", "root.crt") is not null && SystemBundle() is null)
         {
-            return "sslrootcert=system works here only in the URI, while PGSSLROOTCERT is not set and libpq's root.crt does not exist";
+            return "sslrootcert=system is supported only in the URI, and only if PGSSLROOTCERT is unset and libpq's root.crt "
+                + "does not exist";
         }
 
         // libpq permits group access to a key that root owns. The owner is not checked here.
         return Mode < SslMode.Require || !HasCertificate ? null
-            : !File.Exists(KeyFile) ? $"the client certificate {CertificateFile} has no private key file {KeyFile}; name it with sslkey"
+            : !File.Exists(KeyFile)
+                ? $"the client certificate {CertificateFile} has no private key file {KeyFile}; set sslkey to the key file"
             : (environment.SharedAccess(KeyFile) & ~UnixFileMode.GroupRead) != 0
                 ? $"the private key file {KeyFile} has group or world access; run chmod 600 on it"
             : null;

@@ -19,17 +19,17 @@ internal static class LibpqSyntax
         ConnectionInfo.TryParse(text) is { } info && info.Keywords.Any(k => k is "host" or "hostaddr" or "port" or "dbname" or "service")
         && info.Keywords.All(ConnectionInfo.IsKeyword) && info["host"]?.Contains(';', StringComparison.Ordinal) != true
             ? info
-            : throw Wrong("it does not begin with postgresql://, and is no string of keywords like host=db dbname=shop");
+            : throw Wrong("it neither begins with postgresql:// nor is a keyword/value string such as host=db dbname=shop");
 
     private static ConnectionInfo ReadUri(string text)
     {
         var (location, query) = ConnectionInfo.Cut(text, '?');
         var (authority, database) = ConnectionInfo.Cut(location, '/');
         var (login, hosts) = authority.Contains('@', StringComparison.Ordinal) ? ConnectionInfo.Cut(authority, '@') : ("", authority);
-        var fault = text.Contains('#', StringComparison.Ordinal) ? "it holds a '#'; write %23"
+        var fault = text.Contains('#', StringComparison.Ordinal) ? "it contains '#', which must be written as %23"
             : database.Contains('/', StringComparison.Ordinal)
-                ? "its path has more than one part; expected the database's name, with a '/' in it written as %2F"
-            : hosts.Contains('@', StringComparison.Ordinal) ? "it has more than one '@'; write the one in a name or password as %40"
+                ? "the database name contains '/', which must be written as %2F"
+            : hosts.Contains('@', StringComparison.Ordinal) ? "it contains more than one '@'; write '@' in a user name or password as %40"
             : null;
         if (fault is not null)
         {
@@ -40,13 +40,13 @@ internal static class LibpqSyntax
         var servers = hosts.Split(',').Select(ReadHostAndPort).ToList();
         (string Keyword, string Value)[] parts =
         [
-            ("dbname", Decode(database, "the database")), ("user", Decode(user, "the user")),
+            ("dbname", Decode(database, "the database name")), ("user", Decode(user, "the user name")),
             ("password", Decode(password, "the password")),
             ("host", string.Join(',', servers.Select(s => s.Host))), ("port", string.Join(',', servers.Select(s => s.Port))),
         ];
         var parameters = query.Length == 0 ? [] : query.Split('&').Select(ReadParameter).ToList();
         return parameters.CountBy(p => p.Keyword).FirstOrDefault(count => count.Value > 1).Key is { } repeated
-            ? throw Wrong($"it gives {repeated} twice")
+            ? throw Wrong($"parameter {repeated} is specified more than once")
             : ConnectionInfo.Of(parts.Where(p => p.Value.Length > 0).Concat(parameters));
     }
 
@@ -54,17 +54,17 @@ internal static class LibpqSyntax
         ? (Decode(ConnectionInfo.Cut(server, ':').Before, "the host"), ConnectionInfo.Cut(server, ':').After)
         : server[1..].Split(']', 2) is [var address, ("" or [':', ..]) and var port]
             ? (address.Replace("%25", "%", StringComparison.Ordinal), port.Length == 0 ? "" : port[1..])
-            : throw Wrong("the address that begins with '[' does not end with ']' or ']:port'");
+            : throw Wrong("an address that begins with '[' must end with ']' or ']:port'");
 
     private static (string Keyword, string Value) ReadParameter(string parameter)
     {
         if (parameter.Split('=', 2) is not [{ Length: > 0 } name, var value])
         {
-            throw Wrong("a parameter after '?' has not the form name=value");
+            throw Wrong("each parameter after '?' must have the form name=value");
         }
 
         // libpq accepts JDBC's spelling too.
-        name = Decode(name, "a parameter's name");
+        name = Decode(name, "a parameter name");
         return (name, value) is ("ssl", "true") ? ("sslmode", "require") : (name, Decode(value, name));
     }
 
@@ -72,7 +72,7 @@ internal static class LibpqSyntax
     private static string Decode(string text, string what) =>
         text.Split('%').Skip(1).All(rest => rest is [var high, var low, ..] && char.IsAsciiHexDigit(high) && char.IsAsciiHexDigit(low))
             ? Uri.UnescapeDataString(text)
-            : throw Wrong($"{what} holds a '%' that is not followed by two hexadecimal digits");
+            : throw Wrong($"{what} contains a '%' that is not followed by two hexadecimal digits");
 
     private static PgClusterException Wrong(string what) =>
         LibpqParameters.Wrong($"{what} (expected postgresql://user@host:port/database)");

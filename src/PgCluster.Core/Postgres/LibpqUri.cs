@@ -238,7 +238,7 @@ internal sealed class LibpqUri
         if (parameters.Keywords.Except(Supported).Except(WithoutBearing).FirstOrDefault() is { } keyword)
         {
             throw LibpqParameters.Wrong(
-                $"the parameter {parameters.Name(keyword)} is not supported; supported are {string.Join(", ", Supported)}");
+                $"the parameter {parameters.Name(keyword)} is not supported; the supported parameters are {string.Join(", ", Supported)}");
         }
 
         // Of these, only the values that the driver meets anyway.
@@ -262,21 +262,21 @@ internal sealed class LibpqUri
         if (addresses.Length != _hostNames.Length || (ports.Length != 1 && ports.Length != addresses.Length))
         {
             throw LibpqParameters.Wrong(
-                $"its lists of {_parameters.Name("host")}, {_parameters.Name("hostaddr")} and {_parameters.Name("port")} differ in length");
+                $"the {_parameters.Name("host")}, {_parameters.Name("hostaddr")} and {_parameters.Name("port")} lists differ in length");
         }
 
         return _parameters["hostaddr"] is not null && _security.ModeName == "verify-full"
-            ? throw LibpqParameters.Wrong($"{_parameters.Name("hostaddr")} cannot be used with sslmode=verify-full; give host alone")
+            ? throw LibpqParameters.Wrong($"{_parameters.Name("hostaddr")} cannot be used with sslmode=verify-full; specify only host")
             : [.. addresses.Select((address, i) => (address.Length > 0 ? address : _hostNames[i], ReadPort(ports[i % ports.Length])))];
     }
 
     private int ReadPort(string text) => text.Length == 0 ? 5432
         : int.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out var port) && port is >= 1 and <= 65535 ? port
-        : throw LibpqParameters.Wrong($"its {_parameters.Name("port")} is no number from 1 to 65535");
+        : throw LibpqParameters.Wrong($"{_parameters.Name("port")} must be a number from 1 to 65535");
 
     private TimeSpan? ReadConnectTimeout() =>
         !int.TryParse(_parameters["connect_timeout"] ?? "0", NumberStyles.Integer, CultureInfo.InvariantCulture, out var seconds)
-            ? throw LibpqParameters.Wrong($"{_parameters.Name("connect_timeout")} is no whole number of seconds")
+            ? throw LibpqParameters.Wrong($"{_parameters.Name("connect_timeout")} must be a whole number of seconds")
         : seconds > 0 ? TimeSpan.FromSeconds(Math.Min(seconds, LongestConnectTimeout))
         : null;
 }

@@ -17,9 +17,9 @@ internal static class PostgresBinaries
     public static string Find(int? major) => FindNewest(major, "postgres") ?? OnPath("postgres")
         ?? throw new PgClusterException(
             Reason.MissingProgram,
-            $"The program 'postgres'{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $" of version {major}"))} is not "
-                + $"installed; on Debian and Ubuntu it is in the package "
-                + $"'postgresql{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $"-{major}"))}'.");
+            $"the program 'postgres'{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $" of version {major}"))} is not "
+            + $"installed; on Debian and Ubuntu, install the package "
+            + $"'postgresql{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $"-{major}"))}'");
 
     /// <summary>Major version of a data directory; null when it has no PG_VERSION.</summary>
     public static int? ReadMajor(string dataDirectory)

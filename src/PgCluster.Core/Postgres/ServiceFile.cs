@@ -10,7 +10,7 @@ internal static class ServiceFile
         var own = environment.Variable("PGSERVICEFILE");
         if (own is not null && !File.Exists(own))
         {
-            throw Wrong($"the service file '{own}' that PGSERVICEFILE names does not exist");
+            throw Wrong($"the service file '{own}' (from PGSERVICEFILE) does not exist");
         }
 
         // The system's folder is compiled into libpq: these are Debian's and the RPMs'.
@@ -19,11 +19,11 @@ internal static class ServiceFile
         try
         {
             return files.Where(File.Exists).Select(file => Find(file, service)).FirstOrDefault(found => found is not null)
-                ?? throw Wrong($"the service '{service}' is in none of {string.Join(", ", files)}; PGSERVICEFILE can name another file");
+                ?? throw Wrong($"service '{service}' is not defined in {string.Join(", ", files)}; set PGSERVICEFILE to use another file");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw Wrong($"the service '{service}' cannot be read: {e.Message}");
+            throw Wrong($"could not read the definition of service '{service}': {e.Message}");
         }
     }
 
@@ -36,7 +36,7 @@ internal static class ServiceFile
         {
             if (line.Split('=', 2) is not [not "service" and var name, var value] || !ConnectionInfo.IsKeyword(name))
             {
-                throw Wrong($"line {index + 1} of {file} is not keyword=value without blanks, or names another service");
+                throw Wrong($"line {index + 1} of {file} must be keyword=value, without spaces around '=', and must not set 'service'");
             }
 
             settings.TryAdd(name, value);

@@ -78,7 +78,7 @@ internal static partial class Posix
         var descriptor = Open(path, OpenReadOnly, 0);
         if (descriptor < 0)
         {
-            throw new IOException($"Cannot open directory '{path}': {Marshal.GetLastPInvokeErrorMessage()}.");
+            throw new IOException($"could not open directory '{path}': {Marshal.GetLastPInvokeErrorMessage()}");
         }
 
         var result = Sync(descriptor);
@@ -86,7 +86,7 @@ internal static partial class Posix
         _ = Close(descriptor);
         if (result < 0)
         {
-            throw new IOException($"Cannot sync directory '{path}': {error}.");
+            throw new IOException($"could not fsync directory '{path}': {error}");
         }
     }
 
@@ -101,7 +101,7 @@ internal static partial class Posix
         Span<byte> buffer = stackalloc byte[256];
         if (Statx(CurrentDirectory, path, 0, StatxUserAndGroup, ref MemoryMarshal.GetReference(buffer)) < 0)
         {
-            throw new IOException($"Cannot look at '{path}': {Marshal.GetLastPInvokeErrorMessage()}.");
+            throw new IOException($"could not stat '{path}': {Marshal.GetLastPInvokeErrorMessage()}");
         }
 
         return (MemoryMarshal.Read<uint>(buffer[20..]), MemoryMarshal.Read<uint>(buffer[24..]));
@@ -123,7 +123,7 @@ internal static partial class Posix
     {
         if (ChangeOwner(path, userId, groupId) < 0)
         {
-            throw new IOException($"Cannot change the owner of '{path}': {Marshal.GetLastPInvokeErrorMessage()}.");
+            throw new IOException($"could not change the owner of '{path}': {Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
 
@@ -139,7 +139,7 @@ internal static partial class Posix
 
         return Marshal.GetLastPInvokeError() is InvalidArgument or NotImplemented
             ? false
-            : throw new IOException($"Cannot let '{one}' and '{other}' change places: {Marshal.GetLastPInvokeErrorMessage()}.");
+            : throw new IOException($"could not exchange '{one}' and '{other}': {Marshal.GetLastPInvokeErrorMessage()}");
     }
 
     /// <summary>Removes a System V shared memory segment. False when it is gone or somebody else's.</summary>

@@ -41,7 +41,7 @@ internal static class ProgramRunner
             cancellationToken.ThrowIfCancellationRequested();
             throw new PgClusterException(
                 Reason.StepTimeout,
-                string.Create(CultureInfo.InvariantCulture, $"'{command.FileName}' did not end within {timeout.TotalSeconds:0.###} s."));
+                string.Create(CultureInfo.InvariantCulture, $"'{command.FileName}' did not finish within {timeout.TotalSeconds:0.###} s"));
         }
     }
 
@@ -99,11 +99,11 @@ internal static class ProgramRunner
         try
         {
             return OsProcess.Start(command.ToStartInfo())
-                ?? throw new PgClusterException(Reason.MissingProgram, $"'{command.FileName}' could not be started.");
+                ?? throw new PgClusterException(Reason.MissingProgram, $"could not start '{command.FileName}'");
         }
         catch (Win32Exception e)
         {
-            throw new PgClusterException(Reason.MissingProgram, $"'{command.FileName}' could not be started: {e.Message}", e);
+            throw new PgClusterException(Reason.MissingProgram, $"could not start '{command.FileName}': {e.Message}", e);
         }
     }
 }

@@ -57,7 +57,7 @@ internal abstract class AgentCommands : ICommonNodeAgent
         var held = await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken);
         if (held?.Key != operation.LockKey || held.CreateRevision != operation.LockRevision)
         {
-            throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} does not hold the cluster's lock");
+            throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} does not hold the cluster lock");
         }
     }
 }

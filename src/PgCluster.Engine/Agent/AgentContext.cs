@@ -93,7 +93,10 @@ internal abstract class AgentContext(
             ? named with { Host = node.Host, Port = node.Port }
             : throw new PgClusterException(
                 Reason.NodeNotFound,
-                $"this agent connects to nodes of its configuration only, and has no '{named.Name}' there") { Target = named.Name };
+                $"node '{named.Name}' is not in the configuration of this agent, which connects only to configured nodes")
+            {
+                Target = named.Name
+            };
 
     /// <summary>Waits for the gate; it is held until the result is disposed.</summary>
     public async Task<IDisposable> EnterAsync(CancellationToken cancellationToken)

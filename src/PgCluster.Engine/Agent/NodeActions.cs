@@ -83,21 +83,22 @@ internal sealed class NodeActions(
                 await _advice.GiveAsync(situation, cancellationToken);
                 break;
             case NodeAction.ReleaseLeadership:
-                var why = situation.Server.Role == NodeRole.Standby ? "PostgreSQL runs as a standby" : "PostgreSQL was stopped";
+                var why = situation.Server.Role == NodeRole.Standby ? "PostgreSQL is running as a standby" : "PostgreSQL was stopped";
                 await node.Lease.ReleaseAsync(why, cancellationToken);
                 break;
             case NodeAction.Fence:
                 NodeLog.Fencing(node.Logger, situation.Leader?.Node ?? situation.LastLeader?.Node ?? situation.Decision!.Target);
-                await stepDown.RunAsync("another node leads");
+                await stepDown.RunAsync("another node is the leader");
                 break;
             case NodeAction.StopDeposed:
-                await stepDown.RunAsync("another program started PostgreSQL after this node had lost the leadership");
+                await stepDown.RunAsync("another program started PostgreSQL after this node had lost the leader lease");
                 break;
             case NodeAction.FenceOutdated:
                 node.HasRewrittenWal = true;
                 await stepDown.RunAsync(
-                    $"PostgreSQL runs at {WalPosition.Of(situation.Server)}, and had flushed up to {situation.LastLeader!.Flushed} before: "
-                    + "its data directory has gone back in time");
+                    $"PostgreSQL is at {WalPosition.Of(situation.Server)}, but had already flushed WAL up to "
+                    + $"{situation.LastLeader!.Flushed}: "
+                    + "the data directory has reverted to an older state");
                 break;
             case NodeAction.Abandon:
                 var abandoned = await DecisionLog.DecideAsync(
@@ -111,7 +112,7 @@ internal sealed class NodeActions(
                 node.LogOnce(NodeLog.ForeignServer, node.Describe(situation.Server).Postgres.Evidence);
 
                 // Nor may the guard end it, and a node of this cluster can lead.
-                await node.Lease.ReleaseAsync("its server is of another cluster", cancellationToken);
+                await node.Lease.ReleaseAsync("the data directory belongs to another cluster", cancellationToken);
                 break;
             case NodeAction.Wait:
                 node.LogOnce(NodeLog.Waiting, node.WaitsFor!);

@@ -36,12 +36,10 @@ internal sealed class NodeAdvice
                 ? Task.FromResult(_node.Describe(situation.Server))
                 : _node.Peers.Node(node.Name).GetStatusAsync(token),
             lost.Node, _node.IsHealthy, _node.Time, cancellationToken);
-        var why = situation.HoldsLease
-            ? $"{lost.Node} is unfit to lead: {situation.Unfit}"
-            : $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}";
+        var why = situation.HoldsLease ? $"{lost.Node} should not remain the leader: {situation.Unfit}" : lost.DescribeLoss();
         var advice = verdict.Winner is { } winner
-            ? $"{winner} would take over from {lost.Node}: {verdict.Evidence}"
-            : $"nobody would take over from {lost.Node}: {verdict.Evidence}";
+            ? $"an automatic failover would promote {winner} to replace {lost.Node}: {verdict.Evidence}"
+            : $"an automatic failover could not replace {lost.Node}: {verdict.Evidence}";
         if (await OperationHistory.AddOnceAsync(
             _node.Store, _node.History.Describe("advice", $"{why}; {advice}", lost.Node, verdict, began), about, cancellationToken))
         {

@@ -53,14 +53,15 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var status = await probe;
         if (status is not { Role: NodeRole.Primary, State: NodeState.Running })
         {
-            throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}") { Target = Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"{Name} is not a running primary (role {status.Role}, state {status.State})") { Target = Name };
         }
 
         // A fast shutdown waits only for the standbys that are connected: without this look a target that has just left would be found out
         // after the primary is down, while clients wait.
         if (status.Standbys.FirstOrDefault(s => s.Name == target) is not { State: "streaming" })
         {
-            throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} does not stream from {Name} any more") { Target = target };
+            throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} is no longer streaming from {Name}") { Target = target };
         }
 
         var successor = status.Archive is null ? null : await _node.ReportOfAsync(target, cancellationToken);
@@ -75,7 +76,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
         if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken))
         {
-            throw new PgClusterException(Reason.LockLost, $"{Name} does not lead any more") { Target = Name };
+            throw new PgClusterException(Reason.LockLost, $"{Name} no longer holds the leader lease") { Target = Name };
         }
 
         return shutdown;
@@ -96,7 +97,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         if (settling.Action != NodeAction.Start)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} replicates from it") { Target = Name };
+                Reason.PlanStale,
+                $"operation {operation.Id} has already promoted its target, so {Name} was started as a standby") { Target = Name };
         }
     }
 
@@ -139,7 +141,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
             await _node.Server.Replication.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
             _node.Intend(i => i.Settle());
-            await _node.Lease.ReleaseAsync($"it replicates from {upstream.Name}", cancellationToken);
+            await _node.Lease.ReleaseAsync($"{Name} is now a standby of {upstream.Name}", cancellationToken);
         }
 
         await UntilStreamingAsync(upstream, timeline, cancellationToken);
@@ -161,13 +163,14 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             {
                 throw new PgClusterException(
                     Reason.ForeignServer,
-                    $"the server of {Name} is of database system {status.SystemIdentifier}, not {systemIdentifier}") { Target = Name };
+                    $"PostgreSQL on {Name} has system identifier {status.SystemIdentifier}, not {systemIdentifier}") { Target = Name };
             }
 
             if (status is not { Role: NodeRole.Standby, State: NodeState.Running })
             {
                 throw new PgClusterException(
-                    Reason.PlanStale, $"{Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = Name };
+                    Reason.PlanStale,
+                    $"{Name} is not a running standby (role {status.Role}, state {status.State}): {status.Evidence}") { Target = Name };
             }
 
             await _node.Server.Replication.FollowAsync(upstream, cancellationToken);
@@ -209,7 +212,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
         if ((state[StoreKeys.Cluster] ?? state[StoreKeys.Leader] ?? state[StoreKeys.LastLeader]) is { } found)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{_node.Config.Name} exists already: {found.Key} is in etcd") { Target = Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"cluster {_node.Config.Name} already exists: etcd contains the key {found.Key}") { Target = Name };
         }
     }
 
@@ -230,7 +234,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             {
                 throw new PgClusterException(
                     Reason.PostgresUnavailable,
-                    $"{Name} went down again as a standby of {upstream.Name}: {_node.Status.Evidence}") { Target = Name };
+                    $"PostgreSQL on {Name} stopped after it was started as a standby of {upstream.Name}: {_node.Status.Evidence}")
+                {
+                    Target = Name
+                };
             }
 
             await Task.Delay(TimeSpan.FromMilliseconds(10), _node.Time, cancellationToken);
@@ -270,7 +277,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             : $"PostgreSQL is still starting after {DurationText.Format(timeout)} (failover.restart_timeout)";
         if (failure is not null)
         {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} did not come back: {failure}") { Target = Name };
+            throw new PgClusterException(Reason.PostgresUnavailable, $"could not restart {Name}: {failure}") { Target = Name };
         }
 
         _node.Status = await _node.Server.ProbeAsync(CancellationToken.None);
@@ -286,14 +293,16 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         {
             throw new PgClusterException(
                 Reason.PlanStale,
-                $"{Name} is {status.Role} and {status.State}{(isPrimary ? ", and does not lead" : "")}: {status.Evidence}")
+                $"cannot restart {Name} (role {status.Role}, "
+                + $"state {status.State}{(isPrimary && !_node.Lease.IsHeld ? ", no leader lease" : "")}): "
+                + status.Evidence)
                 {
                     Target = Name
                 };
         }
 
         // From here on without the caller's token: a server that was told to stop has to be started again.
-        await _node.Jobs.CancelAsync("an operator restarts the server");
+        await _node.Jobs.CancelAsync("an operator requested a restart");
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
         await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);
@@ -379,7 +388,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 && !await _leader.LeadAsync(status, cancellationToken))
             {
                 throw new PgClusterException(
-                    Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
+                    Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} is no longer the leader") { Target = Name };
             }
 
             return (action, Begin(null, _node.Server.Process.StartAsync, _node.Lease.Token));
@@ -390,7 +399,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         async Task FollowTargetAsync(CancellationToken token)
         {
             await _node.Server.Replication.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), token), token);
-            await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", token);
+            await _node.Lease.ReleaseAsync($"{Name} is now a standby of {decision.Target}", token);
         }
 
         RunningJob Begin(string? upstream, Func<CancellationToken, Task> start, CancellationToken limit) =>

@@ -15,7 +15,7 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class NodeContext : AgentContext
 {
-    private const string Restoring = "is being restored (recovery.signal), and its agent leaves it alone until the recovery has ended";
+    private const string Restoring = "is being restored (recovery.signal), so the agent does not manage it until recovery ends";
 
     private readonly HealthWatch _consensus;
     private readonly ClusterMembership _membership;
@@ -109,7 +109,7 @@ internal sealed class NodeContext : AgentContext
         }
         catch (TimeoutException)
         {
-            error = "the disk does not answer";
+            error = "the write timed out";
         }
 
         if (error is not null)
@@ -198,7 +198,7 @@ internal sealed class NodeContext : AgentContext
         if (WaitsFor is { } why)
         {
             throw new PgClusterException(
-                Reason.NotInitialized, $"{Self.Name} waits until the cluster is initialised: {why}") { Target = Self.Name };
+                Reason.NotInitialized, $"{Self.Name} is waiting for the cluster to be initialized: {why}") { Target = Self.Name };
         }
     }
 
@@ -223,15 +223,15 @@ internal sealed class NodeContext : AgentContext
     private PostgresStatus Judge(PostgresStatus status) =>
         Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
             ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
-        : WaitsFor is { } why ? status with { Evidence = $"waits until the cluster is initialised: {why}; {status.Evidence}" }
-        : status.Restoring ? status with { Evidence = $"{Restoring}; {status.Evidence}" }
+        : WaitsFor is { } why ? status with { Evidence = $"waiting for the cluster to be initialized: {why}; {status.Evidence}" }
+        : status.Restoring ? status with { Evidence = $"the server {Restoring}; {status.Evidence}" }
         : status.State != NodeState.Running && LastFailure is { } failure
-            ? status with { Evidence = $"{status.Evidence}; tried last: {failure}" }
+            ? status with { Evidence = $"{status.Evidence}; last error: {failure}" }
         : status;
 
     private string Foreign(ClusterIdentity cluster, PostgresStatus status) =>
-        $"the data directory {Self.DataDirectory} of {Self.Name} is of another cluster: "
-            + $"its system identifier is {status.SystemIdentifier}, that of {cluster.Name} is {cluster.SystemIdentifier}";
+        $"the data directory {Self.DataDirectory} on {Self.Name} belongs to another cluster: "
+        + $"its system identifier is {status.SystemIdentifier}, but cluster {cluster.Name} has {cluster.SystemIdentifier}";
 
     /// <summary>What a long message begins with; where that only announces what a program said, with its last line.</summary>
     public static string InOneLine(string message)
@@ -281,7 +281,7 @@ internal sealed class NodeContext : AgentContext
     {
         var node = Config.Nodes.FirstOrDefault(n => n.Name == name)
             ?? throw new PgClusterException(
-                Reason.NodeNotFound, $"{name} leads, and this node's configuration does not have it") { Target = name };
+                Reason.NodeNotFound, $"the leader {name} is not in the configuration of this node") { Target = name };
         return new UpstreamAddress(node.Name, node.Host, node.Port);
     }
 

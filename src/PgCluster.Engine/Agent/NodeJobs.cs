@@ -68,17 +68,17 @@ internal sealed class NodeJobs(NodeContext node)
         var name = node.Self.Name;
         if (_current is not { } job || job.Info.Id != id)
         {
-            throw new PgClusterException(Reason.PlanStale, $"job {id} does not run on {name}. It may have ended") { Target = name };
+            throw new PgClusterException(Reason.PlanStale, $"job {id} is not running on {name}; it may have finished") { Target = name };
         }
 
         try
         {
-            await CancelAsync(job, new($"{actor} asked for it", ByOperator: true)).WaitAsync(CommandPatience, node.Time, cancellationToken);
+            await CancelAsync(job, new($"requested by {actor}", ByOperator: true)).WaitAsync(CommandPatience, node.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
             throw new PgClusterException(
-                Reason.StepTimeout, $"job {id} of {name} is cancelled, but is still cleaning up") { Target = name };
+                Reason.StepTimeout, $"job {id} on {name} was cancelled, but is still cleaning up") { Target = name };
         }
     }
 
@@ -115,7 +115,7 @@ internal sealed class NodeJobs(NodeContext node)
     private PgClusterException Busy(RunningJob job) =>
         new(
             Reason.LockHeld,
-            $"{node.Self.Name} is busy with a {job.Info}. Wait until the job has ended, or cancel it with Stop-PgClusterJob")
+            $"{node.Self.Name} is busy with a {job.Info}; wait for the job to finish, or cancel it with Stop-PgClusterJob")
         {
             Target = node.Self.Name,
         };
@@ -132,7 +132,7 @@ internal sealed class NodeJobs(NodeContext node)
         {
             var name = node.Self.Name;
             error = job.Cancellation is not { } cause ? e : new PgClusterException(
-                cause.ByOperator ? Reason.Cancelled : Reason.PlanStale, $"the {job.Info} of {name} was cancelled: {cause.Why}", e)
+                cause.ByOperator ? Reason.Cancelled : Reason.PlanStale, $"the {job.Info} on {name} was cancelled: {cause.Why}", e)
             {
                 Target = name,
             };

@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 {
-    private const string AgentStops = "the agent stops";
+    private const string AgentStops = "the agent is stopping";
 
     // How long connections to a dead leader hang while a pooler cannot be paused; whoever starts the server by hand finds its port free
     // after it.

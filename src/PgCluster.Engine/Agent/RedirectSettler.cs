@@ -129,15 +129,20 @@ internal sealed partial class RedirectSettler(
         }
     }
 
-    [LoggerMessage(2203, LogLevel.Warning, "Clients are led to {Target} in the cluster they were moved to, whose servers say: {Answers}")]
+    [LoggerMessage(
+        2203, LogLevel.Warning,
+        "Repointing the poolers to {Target} after a failover in the target cluster of a database move. Server states: {Answers}")]
     private partial void LogOtherCluster(string target, string answers);
 
-    [LoggerMessage(2200, LogLevel.Warning, "Clients led to {Target} at revision {Revision}: {Run} has moved them and nobody had said so")]
+    [LoggerMessage(
+        2200, LogLevel.Warning,
+        "Repointing the poolers to {Target} (etcd revision {Revision}): database move {Run} cut over, but its command did not finish")]
     private partial void LogActivated(Guid run, string target, long revision);
 
-    [LoggerMessage(2202, LogLevel.Warning, "Where clients are to go could not be settled: {Error}")]
+    [LoggerMessage(2202, LogLevel.Warning, "Could not reconcile the pooler redirect of a database move: {Error}")]
     private partial void LogNotSettled(string error);
 
-    [LoggerMessage(2201, LogLevel.Warning, "Announcement of {Target} withdrawn: {Run} did not move the clients and nobody works on it")]
+    [LoggerMessage(
+        2201, LogLevel.Warning, "Removed the pending pooler redirect to {Target}: database move {Run} was abandoned before its cutover")]
     private partial void LogWithdrawn(Guid run, string target);
 }

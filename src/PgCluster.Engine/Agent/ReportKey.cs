@@ -58,8 +58,9 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
                 Reason.InvalidConfiguration,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"another agent works as {node}, at {other}, and this one is at {place}: start each with the name of its own node; "
-                        + $"where that one has just ended, this one goes on within {timeToLive.TotalSeconds:0.###} s"))
+                    $"another agent is already running as node {node} at {other} (this agent is at {place}); "
+                    + $"give each agent its own node name, "
+                    + $"or wait {timeToLive.TotalSeconds:0.###} s if the other agent has just stopped"))
             { Target = node };
         }
     }

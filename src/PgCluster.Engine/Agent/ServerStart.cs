@@ -29,7 +29,7 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
                 // An agent that ends leaves the server to its successor, and a step-down that is under way stops it.
                 if (!cancellationToken.IsCancellationRequested && job.Cancellation is not { ByOperator: false })
                 {
-                    await stepDown.RunInJobAsync($"PostgreSQL did not come back in place: {job.Cancellation?.Why ?? e.Message}");
+                    await stepDown.RunInJobAsync($"PostgreSQL could not be restarted in place: {job.Cancellation?.Why ?? e.Message}");
                     OnPrimaryStartEnded?.Invoke(false);
                 }
 

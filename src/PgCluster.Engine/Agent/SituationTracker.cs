@@ -105,7 +105,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             if (!node.IsCurrent(await Members.ReadAsync(node.Store, cancellationToken)))
             {
                 throw new PgClusterException(
-                    Reason.PlanStale, "the cluster's nodes have changed: this agent begins anew with those it has now");
+                    Reason.PlanStale, "the cluster membership has changed; the agent is reloading its list of nodes");
             }
         }
         catch

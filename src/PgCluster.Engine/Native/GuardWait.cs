@@ -46,8 +46,9 @@ internal static class GuardWait
 
                 throw new PgClusterException(
                     Reason.PlanStale,
-                    $"the suspension of {suspension.Cluster} was ended at once: by a person, or by an agent whose clock is ahead of this "
-                        + $"machine's. Test-PgCluster compares the clocks") { Target = suspension.Cluster };
+                    $"maintenance mode of {suspension.Cluster} was ended immediately, by an operator or by an agent whose clock is "
+                    + $"ahead of this "
+                    + "machine's; run Test-PgCluster to compare the clocks") { Target = suspension.Cluster };
             }
 
             if (time.GetElapsedTime(began) > budget)
@@ -56,9 +57,10 @@ internal static class GuardWait
                     Reason.StepTimeout,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{suspension.Cluster} is suspended, but {leader.Node}, which leads, has not taken its guard off in "
-                            + $"{budget.TotalSeconds:0.###} s: do not stop its agent yet, "
-                            + $"that would end its PostgreSQL")) { Target = leader.Node };
+                        $"{suspension.Cluster} is in maintenance mode, but the leader {leader.Node} did not disarm its software "
+                        + $"watchdog within "
+                        + $"{budget.TotalSeconds:0.###} s; do not stop its agent yet, "
+                        + $"or the watchdog will kill PostgreSQL")) { Target = leader.Node };
             }
 
             await Task.Delay(BetweenLooks, time, cancellationToken);

@@ -25,7 +25,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                     .Select(n => n.Name)
             ];
 
-        LockStep("take the cluster's lock and announce the operation");
+        LockStep("acquire the cluster lock and record the operation in etcd");
         _fences = Plan.Forced && view.Leader is not null;
         if (_fences)
         {
@@ -41,21 +41,21 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         }
         else
         {
-            Step("cascade", $"let the other standbys stream from {target} already", cascading, Options.FollowTimeout,
+            Step("cascade", $"repoint the other standbys to {target} in advance", cascading, Options.FollowTimeout,
                 Guarded(ct => CascadeAsync(cascading, ct)),
-                undo: ($"let them stream from {From} again", ct => FollowAsync(cascading, From, ct)));
+                undo: ($"repoint the standbys to {From}", ct => FollowAsync(cascading, From, ct)));
             CheckpointStep(From);
             PauseStep();
-            Step(StepNames.Stop, $"stop {From} (fast)", [From], Options.MigrateTimeout,
-                Guarded(StopAsync), undo: ($"start {From} again as the primary", RestartAsync));
-            Step("prove", $"prove that {target} has replayed the shutdown checkpoint of {From}", [target], Options.MigrateTimeout,
+            Step(StepNames.Stop, $"stop {From} (fast shutdown)", [From], Options.MigrateTimeout,
+                Guarded(StopAsync), undo: ($"restart {From} as the primary", RestartAsync));
+            Step("prove", $"verify that {target} has replayed the shutdown checkpoint of {From}", [target], Options.MigrateTimeout,
                 Guarded(ProveAsync));
         }
 
-        Step(StepNames.Promote, $"decide for {target}, promote it and publish its address", [target], Options.MigrateTimeout,
+        Step(StepNames.Promote, $"promote {target} and publish its address in etcd", [target], Options.MigrateTimeout,
             Guarded(PromoteAsync), pointOfNoReturn: true);
         ResumeSteps();
-        Step(StepNames.Follow, $"make the other nodes standbys of {target}", standbys, Options.FollowTimeout,
+        Step(StepNames.Follow, $"configure the other nodes as standbys of {target}", standbys, Options.FollowTimeout,
             ct => FollowAsync(standbys, target, ct), triesAgain: true);
     }
 
@@ -69,7 +69,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             cancellationToken);
         return announced.Succeeded
             ? held
-            : throw new PgClusterException(Reason.LockLost, "the lock was gone before the operation could be announced");
+            : throw new PgClusterException(Reason.LockLost, "the cluster lock was lost before the operation was recorded in etcd");
     }
 
     protected override async Task<string> UnlockAsync(CancellationToken cancellationToken)
@@ -122,7 +122,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         {
             if (leader.Node != From)
             {
-                throw new PgClusterException(Reason.PlanStale, $"{leader.Node} has become the leader meanwhile") { Target = leader.Node };
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{leader.Node} has become the leader since the plan was created") { Target = leader.Node };
             }
 
             await Task.Delay(BetweenLeaseChecks, Time, cancellationToken);
@@ -137,7 +138,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         if (!Plan.Forced
             && await ServerOfAsync(From, cancellationToken) is not { Role: NodeRole.Primary, State: NodeState.Running } and var primary)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{From} is {primary.Role} and {primary.State} now") { Target = From };
+            throw new PgClusterException(
+                Reason.PlanStale, $"{From} is no longer a running primary (role {primary.Role}, state {primary.State})") { Target = From };
         }
 
         var server = (await target).Postgres;
@@ -145,7 +147,11 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         if (server.Role != NodeRole.Standby || !ready)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"{Target.Name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = Target.Name };
+                Reason.PlanStale,
+                $"{Target.Name} is no longer a running standby (role {server.Role}, state {server.State}): {server.Evidence}")
+            {
+                Target = Target.Name
+            };
         }
 
         // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
@@ -153,10 +159,11 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             && await new DataLossCheck(Store, Peers, Config, Time, Target.Name)
                 .FindRiskAsync(await target, Plan.From, cancellationToken) is { } risk)
         {
-            throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {risk}") { Target = Target.Name };
+            throw new PgClusterException(
+                Reason.PlanStale, $"the failover could now lose acknowledged commits: {risk}") { Target = Target.Name };
         }
 
-        return string.Create(CultureInfo.InvariantCulture, $"revision {Plan.Revision}, {Target.Name} has replayed {server.ReplayLsn}");
+        return string.Create(CultureInfo.InvariantCulture, $"etcd revision {Plan.Revision}, {Target.Name} has replayed {server.ReplayLsn}");
     }
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)
@@ -176,7 +183,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     private async Task<string> ProveAsync(CancellationToken cancellationToken)
     {
         var replayed = await Peers.Node(Target.Name).WaitForReplayAsync(Shutdown!.CheckpointLsn, cancellationToken);
-        return $"{Target.Name} has replayed {replayed}, past {Shutdown.CheckpointLsn}";
+        return $"{Target.Name} has replayed {replayed}, past the shutdown checkpoint at {Shutdown.CheckpointLsn}";
     }
 
     private async Task<string> PromoteAsync(CancellationToken cancellationToken)
@@ -200,7 +207,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                     Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e)
                 {
                     Target = Target.Name,
-                    Remedy = $"Check the agent's log on {Target.Name}, then run the failover again.",
+                    Remedy = $"check the agent's log on {Target.Name}, then run the failover again",
                     IsUndoSafe = true,
                 };
             }
@@ -208,7 +215,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             if (e is OperationCanceledException)
             {
                 throw new PgClusterException(
-                    Reason.StepTimeout, $"{Target.Name} is to be the primary, and did not say in time that it is",
+                    Reason.StepTimeout, $"{Target.Name} acquired the leader lease, but its agent did not confirm the promotion in time",
                     e) { Target = Target.Name };
             }
 
@@ -234,7 +241,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            return $"left as it was: {e.Message}; {await FollowAsync(nodes, From, cancellationToken)}";
+            return $"skipped: {e.Message}; {await FollowAsync(nodes, From, cancellationToken)}";
         }
     }
 
@@ -256,10 +263,10 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                     throw;
                 }
 
-                left[name] = $"; {name}, {suspension}, does not answer";
+                left[name] = $"; {name} does not respond ({suspension})";
             }
         });
-        return $"{(left.Count == nodes.Length ? "none" : string.Join(", ", nodes.Except(left.Keys)))} stream from "
-            + $"{upstreamName}{string.Concat(left.Values)}";
+        return $"streaming from {upstreamName}: {(left.Count == nodes.Length ? "none" : string.Join(", ", nodes.Except(left.Keys)))}"
+            + string.Concat(left.Values);
     }
 }

@@ -45,8 +45,8 @@ internal static class NativeFailoverChecks
         if (primary is null)
         {
             yield return new("OnePrimary", CheckStatus.Failed,
-                $"{string.Join(" and ", view.RunningPrimaries.Select(n => n.Name))} both run as a primary",
-                "stop the one whose timeline is older", Reason.SplitBrain);
+                $"more than one node is running as a primary: {string.Join(", ", view.RunningPrimaries.Select(n => n.Name))}",
+                "stop the primary that is on the older timeline", Reason.SplitBrain);
             yield break;
         }
 
@@ -63,11 +63,13 @@ internal static class NativeFailoverChecks
         var policy = primary.Postgres?.SynchronousStandbyNames ?? "";
         yield return (policy.Length, synchronous.Length) switch
         {
-            (0, _) => new("SynchronousStandby", CheckStatus.Warning, "synchronous_standby_names is empty: commits wait for nobody",
-                "name synchronous standbys, so that the loss of the primary loses no commit"),
-            (_, 0) => new("SynchronousStandby", CheckStatus.Failed, $"no standby is synchronous under '{policy}'",
-                "bring a synchronous standby back: commits wait for it too", Reason.NoEligibleCandidate),
-            _ => new("SynchronousStandby", CheckStatus.Passed, string.Join(", ", synchronous) + " under " + policy),
+            (0, _) => new("SynchronousStandby", CheckStatus.Warning, "synchronous_standby_names is empty, so replication is asynchronous",
+                "configure synchronous standbys (see synchronous.mode), so that the loss of the primary loses no commits"),
+            (_, 0) => new("SynchronousStandby", CheckStatus.Failed,
+                $"no synchronous standby is connected (synchronous_standby_names = '{policy}')",
+                "start or repair a synchronous standby; commits are blocked until one connects", Reason.NoEligibleCandidate),
+            _ => new("SynchronousStandby", CheckStatus.Passed,
+                $"synchronous standbys: {string.Join(", ", synchronous)} (synchronous_standby_names = '{policy}')"),
         };
 
         foreach (var check in WhatStaysBehind.Checks(view, primary, target, request))
@@ -82,10 +84,10 @@ internal static class NativeFailoverChecks
     private static IEnumerable<PreflightCheck> ForcedChecks(ClusterView view, FailoverRequest request, NodeObservation? old, string? target)
     {
         yield return request.Force
-            ? new("ForceGiven", CheckStatus.Passed, "the primary is gone and -Force was given")
+            ? new("ForceGiven", CheckStatus.Passed, "no primary is running, and -Force was specified")
             : new("ForceGiven", CheckStatus.Failed,
-                $"no node runs as a primary{(old is null ? "" : $"; {old.Name} is {old.Node.State}: {old.Node.Evidence}")}",
-                "when it cannot be brought back, ask for a forced failover by -Force", Reason.ForceRequired);
+                $"no node is running as a primary{(old is null ? "" : $"; {old.Name} is {old.Node.State}: {old.Node.Evidence}")}",
+                "if the primary cannot be restarted, run Invoke-PgFailover -Force", Reason.ForceRequired);
 
         // The leader's own agent can stop a server that hangs or is still in recovery. The operation's step "fence" waits for that.
         var fenced = view.Nodes.FirstOrDefault(n => n.Name == view.Leader?.Node && n.Name == old?.Name)?.Postgres
@@ -94,18 +96,18 @@ internal static class NativeFailoverChecks
         // After a promotion that failed, the published node already runs as a standby.
         var isHarmless = fenced || CommitQuorum.IsStandby(old?.Postgres);
         yield return view.PublishedPrimaryAnswers && !isHarmless
-            ? new("OldPrimaryGone", CheckStatus.Failed, $"the PostgreSQL of {old?.Name} still answers at {view.PublishedPrimary?.Value}",
-                "a second primary must not be made: stop it, or bring its agent back", Reason.OldPrimaryStillRunning)
+            ? new("OldPrimaryGone", CheckStatus.Failed, $"PostgreSQL on {old?.Name} still responds at {view.PublishedPrimary?.Value}",
+                "stop that server or start its agent; a promotion now would create a second primary", Reason.OldPrimaryStillRunning)
             : new("OldPrimaryGone", CheckStatus.Passed,
-                old is null ? "no primary was ever published"
-                : isHarmless ? $"{old.Name} is {(fenced ? old.Node.State : old.Node.Role)}"
-                : $"{old.Name} does not answer");
+                old is null ? "no primary has ever been published in etcd"
+                : isHarmless ? $"{old.Name} is not running as a primary ({(fenced ? $"state {old.Node.State}" : $"role {old.Node.Role}")})"
+                : $"{old.Name} does not respond");
 
-        yield return view.Leader is not { } leader ? new("LeaseEnded", CheckStatus.Passed, "nobody holds the leader's lease")
+        yield return view.Leader is not { } leader ? new("LeaseEnded", CheckStatus.Passed, "no node holds the leader lease")
             : fenced ? new("LeaseEnded", CheckStatus.Warning, $"{leader.Node} holds the leader lease: {old!.Node.Evidence}",
                 "its agent will kill PostgreSQL and release the lease first", Reason.OldPrimaryStillRunning)
-            : new("LeaseEnded", CheckStatus.Failed, $"{leader.Node} still holds the leader's lease, so it may be writing",
-                "wait until it has ended: at most leader.ttl after its agent's last word", Reason.OldPrimaryStillRunning);
+            : new("LeaseEnded", CheckStatus.Failed, $"{leader.Node} still holds the leader lease, so it may be accepting writes",
+                "wait until the lease expires, at most leader.ttl after its last renewal", Reason.OldPrimaryStillRunning);
 
         yield return EveryCommit(view, request, old?.Name, target);
     }
@@ -127,7 +129,7 @@ internal static class NativeFailoverChecks
             proof?.Risk ?? "no standby can be promoted",
             paused is not null
                 ? $"{paused.Name} has every commit: run SELECT pg_wal_replay_resume() there, and fail over to it"
-                : "bring the missing nodes back, choose the standby with the most WAL, or pass -AllowDataLoss to accept the loss of "
+                : "start the missing nodes, choose the standby with the most WAL, or pass -AllowDataLoss to accept the loss of "
                     + "acknowledged commits",
             Reason.DataLossNotAllowed);
     }

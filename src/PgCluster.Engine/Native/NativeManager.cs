@@ -25,32 +25,35 @@ internal sealed class NativeManager : IClusterManager
     public IEnumerable<PreflightCheck> Check(CheckupFacts facts)
     {
         yield return facts.Config.Failover.Mode == FailoverMode.Automatic
-            ? new("AutomaticFailover", CheckStatus.Passed, "the agents replace a primary that is gone")
+            ? new("AutomaticFailover", CheckStatus.Passed, "automatic failover is enabled")
             : new(
                 "AutomaticFailover", CheckStatus.Warning,
-                $"failover.mode is {facts.Config.Failover.Mode.ToString().ToLowerInvariant()}: a primary that is gone stays gone until "
-                    + $"somebody comes",
+                $"failover.mode is {facts.Config.Failover.Mode.ToString().ToLowerInvariant()}, so a failed primary is not replaced until "
+                + "an operator forces a failover",
                 "set failover.mode = \"automatic\"");
         yield return facts.Outlook switch
         {
             null =>
-                new("Successor", CheckStatus.Failed, "who would lead next cannot be found out", "bring etcd back", Reason.StoreUnavailable),
+                new(
+                    "Successor", CheckStatus.Failed, "could not determine which standby an automatic failover would promote",
+                    "check that etcd is running and reachable", Reason.StoreUnavailable),
 
-            // Nobody is to take over then, and the leader goes on without its guard: that somebody could is no promise that is broken.
+            // Automatic failover is off and the watchdog is disarmed, so the lack of a candidate is only a warning.
             { Suspended: true } outlook when outlook.Winner is null || !outlook.Vouched =>
                 new("Successor", CheckStatus.Warning,
-                    "nobody is to take over now, and nobody could: "
+                    "automatic failover is off, and would not be safe now: "
                         + (facts.Leader is { } leader && facts.LastLeader is { MayStillRun: true }
-                            ? $"{leader.Node} leads without its guard"
+                            ? $"the software watchdog of the leader {leader.Node} is disarmed"
                             : outlook.Evidence),
-                    "it is checked anew when automatic failover is on again", Reason.NoEligibleCandidate),
+                    "run Test-PgCluster again after automatic failover is enabled", Reason.NoEligibleCandidate),
             { Winner: null } outlook => new(
-                "Successor", CheckStatus.Failed, $"nobody could take over now: {outlook.Evidence}",
-                "see Invoke-PgElection -WhatIf for what speaks against each", Reason.NoEligibleCandidate),
+                "Successor", CheckStatus.Failed, $"an automatic failover could not promote any standby now: {outlook.Evidence}",
+                "run Invoke-PgElection -WhatIf to see why each node is not eligible", Reason.NoEligibleCandidate),
             { Vouched: false } outlook => new("Successor", CheckStatus.Failed,
-                $"{outlook.Winner} would take over, but nobody vouches for every acknowledged commit: {outlook.Evidence}",
-                "name synchronous standbys, or bring them back", Reason.DataLossNotAllowed),
-            var outlook => new("Successor", CheckStatus.Passed, $"{outlook.Winner} would take over: {outlook.Evidence}"),
+                $"an automatic failover would promote {outlook.Winner} and could lose acknowledged commits: {outlook.Evidence}",
+                "configure synchronous standbys (see synchronous.mode), or start those that are down", Reason.DataLossNotAllowed),
+            var outlook =>
+                new("Successor", CheckStatus.Passed, $"an automatic failover would promote {outlook.Winner}: {outlook.Evidence}"),
         };
     }
 

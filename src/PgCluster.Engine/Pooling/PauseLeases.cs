@@ -77,7 +77,8 @@ internal sealed class PauseLeases(
         if (expiry <= TimeSpan.Zero)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, $"A pause of {pooler} needs an expiry of more than zero, not {expiry}.") { Target = pooler };
+                Reason.InvalidArgument,
+                $"the expiry of a pause of pooler {pooler} must be greater than zero, not {expiry}") { Target = pooler };
         }
 
         return PauseCoreAsync(id, holder, timeout, expiry, cancellationToken);
@@ -104,7 +105,7 @@ internal sealed class PauseLeases(
                     throw HeldByAnother(hold);
                 }
 
-                ending = BeginEnd(hold, "asked for");
+                ending = BeginEnd(hold, "a resume was requested");
             }
         }
 
@@ -329,7 +330,7 @@ internal sealed class PauseLeases(
             hold = _hold;
             if (hold is not null && !_isGivenAway)
             {
-                ending = BeginEnd(hold, "the process ends");
+                ending = BeginEnd(hold, "the controller is shutting down");
             }
         }
 
@@ -365,7 +366,7 @@ internal sealed class PauseLeases(
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"A pause of {pooler} needs an id, and a timeout and an expiry from 0 to {Longest}; got {timeout} and {expiry}.")
+                $"a pause of pooler {pooler} requires an id, and a timeout and an expiry from 0 to {Longest}; got {timeout} and {expiry}")
             {
                 Target = pooler,
             };
@@ -383,12 +384,14 @@ internal sealed class PauseLeases(
             {
                 if (_disposed)
                 {
-                    throw new PgClusterException(Reason.PoolerUnreachable, $"The keeper of {pooler} is shutting down.") { Target = pooler };
+                    throw new PgClusterException(
+                        Reason.PoolerUnreachable, $"the controller of pooler {pooler} is shutting down") { Target = pooler };
                 }
 
                 if (_finished.Contains(id, StringComparer.Ordinal))
                 {
-                    throw new PgClusterException(Reason.Cancelled, $"The pause {id} of {pooler} has ended for good.") { Target = pooler };
+                    throw new PgClusterException(
+                        Reason.Cancelled, $"pause {id} of pooler {pooler} has already finished and cannot be repeated") { Target = pooler };
                 }
 
                 if (_hold is null || (_hold.Ending is null && _hold.Lease.Id == id))
@@ -422,7 +425,7 @@ internal sealed class PauseLeases(
             }
             catch (OperationCanceledException exception) when (!cancellationToken.IsCancellationRequested)
             {
-                throw TimedOut(timeout, "the pause before it could not be ended", exception);
+                throw TimedOut(timeout, "the pooler could not be resumed from the previous pause", exception);
             }
         }
 
@@ -479,7 +482,7 @@ internal sealed class PauseLeases(
         lock (_sync)
         {
             abortedBefore = hold.Ending is not null;
-            ending = BeginEnd(hold, "the pause was not reached");
+            ending = BeginEnd(hold, "the pause did not complete");
         }
 
         PoolingLog.PauseFailed(logger, pooler, holder, hold.Lease.Id, failure.Message);
@@ -490,7 +493,8 @@ internal sealed class PauseLeases(
         if (abortedBefore)
         {
             throw new PgClusterException(
-                Reason.Cancelled, $"The pause of {pooler} was ended before it was reached: {ending.Cause}.", failure) { Target = pooler };
+                Reason.Cancelled, $"the pause of pooler {pooler} was cancelled before it completed: {ending.Cause}",
+                failure) { Target = pooler };
         }
 
         if (bounded.IsCancellationRequested || failure is PgClusterException { Reason: Reason.PauseTimeout } or OperationCanceledException)
@@ -500,7 +504,7 @@ internal sealed class PauseLeases(
 
         throw failure as PgClusterException
             ?? new PgClusterException(
-                Reason.PoolerUnreachable, $"Pooler {pooler} could not be paused: {failure.Message}", failure) { Target = pooler };
+                Reason.PoolerUnreachable, $"could not pause pooler {pooler}: {failure.Message}", failure) { Target = pooler };
     }
 
     /// <summary>Sets the expiry of the hold's newest request; the ones before it become stale. Needs the lock.</summary>
@@ -539,7 +543,7 @@ internal sealed class PauseLeases(
             }
 
             PoolingLog.Expired(logger, pooler, hold.Lease.Id);
-            BeginEnd(hold, "its expiry was over");
+            BeginEnd(hold, "the pause expired");
         }
     }
 
@@ -570,7 +574,7 @@ internal sealed class PauseLeases(
             catch (OperationCanceledException) when (_givenUp.IsCancellationRequested)
             {
                 ending.Attempted(new PgClusterException(
-                    Reason.PoolerUnreachable, $"Pooler {pooler} may stay paused: its keeper has ended.") { Target = pooler });
+                    Reason.PoolerUnreachable, $"pooler {pooler} may remain paused because its controller has stopped") { Target = pooler });
                 return;
             }
             catch (Exception exception)
@@ -584,7 +588,7 @@ internal sealed class PauseLeases(
                 PoolingLog.ResumeFailed(logger, pooler, hold.Lease.Id, ending.Cause, delay, exception.Message);
                 ending.Attempted(exception as PgClusterException
                     ?? new PgClusterException(
-                        Reason.PoolerUnreachable, $"Pooler {pooler} could not be resumed: {exception.Message}",
+                        Reason.PoolerUnreachable, $"could not resume pooler {pooler}: {exception.Message}",
                         exception) { Target = pooler });
             }
 
@@ -627,7 +631,8 @@ internal sealed class PauseLeases(
             catch (OperationCanceledException exception) when (!cancellationToken.IsCancellationRequested)
             {
                 throw new PgClusterException(
-                    Reason.PoolerUnreachable, $"Pooler {pooler} did not answer RESUME within {AttemptTimeout}.", exception)
+                    Reason.PoolerUnreachable, $"pooler {pooler} did not respond to RESUME within {AttemptTimeout.TotalSeconds:0} s",
+                    exception)
                 { Target = pooler };
             }
         }
@@ -638,7 +643,7 @@ internal sealed class PauseLeases(
     }
 
     private PgClusterException HeldByAnother(Hold hold) =>
-        new(Reason.LockHeld, $"Pooler {pooler} is paused for {hold.Lease.Holder} under another lease until {hold.Lease.ExpiresAt:O}.")
+        new(Reason.LockHeld, $"pooler {pooler} is already paused by {hold.Lease.Holder} until {hold.Lease.ExpiresAt:O}")
         {
             Target = pooler
         };

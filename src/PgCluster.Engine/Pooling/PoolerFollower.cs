@@ -151,11 +151,11 @@ internal sealed class PoolerFollower(
         string error;
         var isAbsent = false;
         using var budget = new TimeLimit(options.PoolerTimeout, timeProvider, cancellationToken);
-        var doing = "rendering its configuration";
+        var doing = "writing the PgBouncer configuration";
         try
         {
             await config.WriteAsync(target, budget.Token);
-            doing = "waiting for its answer to RELOAD";
+            doing = "waiting for PgBouncer to respond to RELOAD";
             var complaint = await console.ReloadAsync(budget.Token);
             IReadOnlyList<PoolerDatabase> databases;
             while (true)
@@ -168,14 +168,14 @@ internal sealed class PoolerFollower(
                 }
 
                 doing =
-                    $"waiting for it to show the new address after RELOAD: still {strays}; its log says what is wrong with its "
-                        + $"configuration, and a database that is to lead elsewhere needs a PgBouncer of its own";
+                    $"waiting for PgBouncer to show the new address after RELOAD (unchanged: {strays}); check the PgBouncer log for "
+                    + "configuration errors, and move any database that must point to another server to a separate PgBouncer";
                 await Task.Delay(options.ConfirmInterval, timeProvider, budget.Token);
             }
 
             (_failingSince, _logged) = (null, null);
             PoolingLog.Followed(logger, pooler, target.ToString(), wanted.Revision, timeProvider.GetElapsedTime(began));
-            doing = "rehearsing the announced redirect";
+            doing = "validating the pending redirect of a database move";
             var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, budget.Token) : null;
             Change(state => state with
             {
@@ -185,7 +185,7 @@ internal sealed class PoolerFollower(
                 LastError = null,
                 Complaint = complaint is null
                     ? null
-                    : $"PgBouncer has read its configuration in part only ({complaint}); its log has the line",
+                    : $"PgBouncer loaded only part of its configuration ({complaint}); the PgBouncer log shows the invalid line",
                 Rehearsed = wanted.Announced?.RunId,
                 Objection = objection,
             });
@@ -199,7 +199,7 @@ internal sealed class PoolerFollower(
         }
         catch (OperationCanceledException)
         {
-            error = $"not done within {options.PoolerTimeout}, {doing}";
+            error = $"timed out after {options.PoolerTimeout} while {doing}";
         }
         catch (PgClusterException exception)
         {
@@ -230,7 +230,7 @@ internal sealed class PoolerFollower(
             .Select(d => d.Name)
             .ToArray();
         var objection = others.Length > 0
-            ? $"it serves {string.Join(", ", others)} too, which would be led away together with {announced.SourceDatabase}"
+            ? $"the pooler also serves {string.Join(", ", others)}, which would be repointed together with {announced.SourceDatabase}"
             : await config.ObjectionAsync(announced, cancellationToken);
         if (objection is null)
         {

@@ -37,7 +37,7 @@ internal sealed class PoolerGroup
     /// <summary>The keeper of one.</summary>
     public IPoolerAgent Keeper(string pooler) =>
         _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
-            Reason.PoolerNotFound, $"no pooler is named {pooler}") { Target = pooler });
+            Reason.PoolerNotFound, $"pooler {pooler} does not exist") { Target = pooler });
 
     /// <summary>
     /// Has their keepers open what a pause needs, so that no pooler's clients wait for that at another one. False when one could not: its
@@ -92,7 +92,7 @@ internal sealed class PoolerGroup
 
     /// <summary>How many of them were resumed.</summary>
     public static string Describe(int poolers, IReadOnlyCollection<string> others) =>
-        $"{poolers - others.Count} poolers{(others.Count > 0 ? $" ({string.Join(", ", others)} left to the pause of somebody else)" : "")}";
+        $"{poolers - others.Count} poolers{(others.Count > 0 ? $" (still paused by another caller: {string.Join(", ", others)})" : "")}";
 
     /// <summary>
     /// Refuses a plan whose step does not pause a pooler that serves clients now: they would lose their sessions. One that does not say so
@@ -118,7 +118,7 @@ internal sealed class PoolerGroup
         {
             throw new PgClusterException(
                 Reason.PlanStale,
-                $"pooler {string.Join(", ", serving)} serves clients now, and the plan does not pause it: make a new plan")
+                $"pooler {string.Join(", ", serving)} is now serving clients, but the plan does not pause it; create a new plan")
                 {
                     Target = serving[0]
                 };

@@ -14,7 +14,7 @@ internal sealed class PoolerProbe(
     PoolerIdentity identity, IPoolerConsole console, PauseLeases keeper, TimeSpan timeout, TimeProvider timeProvider)
 {
     /// <summary>What to do about several processes behind one port.</summary>
-    public const string OwnSocket = "give each process an entry of its own in [[poolers]], with its socket_directory";
+    public const string OwnSocket = "add a [[poolers]] entry with its own socket_directory for each process";
 
     private readonly PoolerIdentity _identity = identity;
     private readonly IPoolerConsole _console = console;
@@ -30,7 +30,8 @@ internal sealed class PoolerProbe(
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return Silent(
-                _identity, $"its console did not answer within {timeout.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture)} s",
+                _identity,
+                $"the admin console did not respond within {timeout.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture)} s",
                 keeper.Status);
         }
         catch (PgClusterException exception)
@@ -44,7 +45,8 @@ internal sealed class PoolerProbe(
     {
         if (sight.IsEnding)
         {
-            return Silent(identity, "it shuts down: it takes no new clients, and ends when the last one has left", pause) with
+            return Silent(
+                identity, "PgBouncer is shutting down: it refuses new clients and exits after the last one disconnects", pause) with
             {
                 ShutsDown = true,
                 Clients = sight.Counts.ClientsActive + sight.Counts.ClientsWaiting
@@ -60,11 +62,11 @@ internal sealed class PoolerProbe(
             : paused > 0 || sight.IsPaused ? PoolerState.Paused
             : PoolerState.Active;
         var evidence = sight.IsPaused && pause.State == PoolerState.Active
-            ? "everything is paused, by a PAUSE that somebody gave at its console"
+            ? "all databases are paused by a PAUSE command on the admin console"
             : string.Create(CultureInfo.InvariantCulture, $"{paused} of {served.Count} databases paused");
         if (pause.ResumeError is not null)
         {
-            evidence += $"; resume is being tried again: {pause.ResumeError}";
+            evidence += $"; retrying the resume: {pause.ResumeError}";
         }
 
         return Row(identity, state, pause.Lease, evidence) with
@@ -87,10 +89,11 @@ internal sealed class PoolerProbe(
     private static string? ObstacleOf(PoolerSight sight) => sight switch
     {
         { SharesPort: true } =>
-            $"it may be one of several processes behind its port (so_reuseport), and a pause over TCP would reach any of them: {OwnSocket}",
+            $"several PgBouncer processes may share its port (so_reuseport), and a pause over TCP would reach only one of them; "
+                + $"{OwnSocket}",
         { Replicating.Count: > 0 } =>
-            $"a client replicates from {string.Join(", ", sight.Replicating.Distinct())} through it, and a pause would wait for its end: "
-                + $"let it connect to the server itself",
+            $"a replication client is connected to {string.Join(", ", sight.Replicating.Distinct())} through the pooler and would block "
+            + "a pause; connect that client directly to PostgreSQL",
         _ => null,
     };
 

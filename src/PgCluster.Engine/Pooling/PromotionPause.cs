@@ -52,11 +52,12 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
             .Select(pause => (pause.Pooler, End: leading is null ? GiveUpAsync(pause) : FinishAsync(pause, target!, leading))).ToArray();
         await Task.WhenAll(ends.Select(e => e.End)).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var failed = ends.Where(e => !e.End.IsCompletedSuccessfully)
-            .Select(e => $"{e.Pooler}: {e.End.Exception?.InnerException?.Message ?? "does not lead there yet"}").ToArray();
+            .Select(e => $"{e.Pooler}: {e.End.Exception?.InnerException?.Message ?? "not repointed yet"}").ToArray();
         return string.Join(
             "; ",
             [
-                string.Create(CultureInfo.InvariantCulture, $"{ends.Length - failed.Length} of {ends.Length} poolers lead there and serve"),
+                string.Create(
+                    CultureInfo.InvariantCulture, $"{ends.Length - failed.Length} of {ends.Length} poolers repointed and resumed"),
                 .. failed
             ]);
     }

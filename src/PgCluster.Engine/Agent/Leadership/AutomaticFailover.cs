@@ -65,7 +65,7 @@ internal sealed class AutomaticFailover
         }
 
         PrimaryFoundDown();
-        var what = server.State == NodeState.Crashed ? "PostgreSQL ended" : "a process of PostgreSQL crashed";
+        var what = server.State == NodeState.Crashed ? "PostgreSQL exited unexpectedly" : "a PostgreSQL process crashed";
         await _stepDown.KillAndReleaseAsync($"{what}: {server.Evidence}", cancellationToken);
         return true;
     }
@@ -81,7 +81,7 @@ internal sealed class AutomaticFailover
         PrimaryFoundDown();
         if (_recovery.ReleasesLeadership(await _node.Store.GetSynchronousAsync(cancellationToken)))
         {
-            await _stepDown.KillAndReleaseAsync($"PostgreSQL ended: {situation.Server.Evidence}", cancellationToken);
+            await _stepDown.KillAndReleaseAsync($"PostgreSQL exited unexpectedly: {situation.Server.Evidence}", cancellationToken);
         }
         else
         {
@@ -95,7 +95,7 @@ internal sealed class AutomaticFailover
         if (situation.IsBeingFenced)
         {
             // The operation pauses and resumes the poolers itself.
-            return _stepDown.RunAsync($"an operator forces a failover: {situation.Server.Evidence}");
+            return _stepDown.RunAsync($"an operator requested a forced failover: {situation.Server.Evidence}");
         }
 
         _ = _pause.Apply(s => s.StepDown(_node.Lease.Term!));

@@ -67,7 +67,7 @@ internal sealed class ElectionBallot(ClusterState state)
         var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         var asked = config.Nodes.Select(n => (Node: n,
             Answer: n.Name == lost
-                ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it leads now, and this is about its loss"))
+                ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it is the leader that would be replaced"))
                 : AskAsync(n, ask, budget.Token)))
             .ToArray();
 
@@ -99,7 +99,7 @@ internal sealed class ElectionBallot(ClusterState state)
             config,
             node => asked.Single(a => a.Node.Name == node.Name).Answer is { IsCompletedSuccessfully: true } answer
                 ? answer.Result
-                : (null, "its agent has not answered yet"),
+                : (null, "its agent has not responded yet"),
             isHealthy);
 
         async Task EnoughAsync()
@@ -125,8 +125,8 @@ internal sealed class ElectionBallot(ClusterState state)
         ElectionNode Voter(NodeConfig node)
         {
             var (report, silence) = answerOf(node);
-            var barred = node.NoFailover ? "is marked no_failover"
-                : state.SuspendedNodes.TryGetValue(node.Name, out var suspended) ? $"is {suspended}"
+            var barred = node.NoFailover ? "it is marked no_failover"
+                : state.SuspendedNodes.TryGetValue(node.Name, out var suspended) ? $"it is {suspended}"
                 : report?.CannotLead;
             return new(node.Name, node.FailureDomain, node.Weight, report?.Postgres, silence, barred, isHealthy(node.Name));
         }
@@ -141,11 +141,11 @@ internal sealed class ElectionBallot(ClusterState state)
         }
         catch (PgClusterException e)
         {
-            return (null, $"its agent does not answer: {e.Message}");
+            return (null, $"its agent does not respond: {e.Message}");
         }
         catch (OperationCanceledException)
         {
-            return (null, "its agent does not answer in time");
+            return (null, "its agent did not respond within failover.health_check_timeout");
         }
     }
 }

@@ -23,7 +23,7 @@ internal sealed class FailoverReport(NodeContext node, ElectionBallot ballot)
         _timeline = promotion.Timeline;
         Step("promote", node.Self.Name, string.Create(
             CultureInfo.InvariantCulture,
-            $"timeline {_timeline}, writable after {promotion.PromotedMs:0} ms, published after {promotion.PublishedMs:0.0} ms more"));
+            $"timeline {_timeline}, writable after {promotion.PromotedMs:0} ms, published in etcd {promotion.PublishedMs:0.0} ms later"));
     }
 
     public void Resumed(string poolers) => Step("resume", "", poolers);
@@ -31,7 +31,7 @@ internal sealed class FailoverReport(NodeContext node, ElectionBallot ballot)
     public Task WriteAsync(CancellationToken cancellationToken)
     {
         var lost = ballot.LastLeader!;
-        var why = lost.Left is { } left ? $"{lost.Node} gave its leadership back: {left}" : $"the lease of {lost.Node} ended";
+        var why = lost.DescribeLoss();
         var report = node.History.Describe(OperationKinds.Takeover, why, Began) with
         {
             Id = Id,
@@ -42,7 +42,7 @@ internal sealed class FailoverReport(NodeContext node, ElectionBallot ballot)
             Timeline = _timeline,
             Steps = _steps,
         };
-        NodeLog.TakenOver(node.Logger, lost.Node, lost.Left ?? "its lease ended", report.DurationSeconds * 1000);
+        NodeLog.TakenOver(node.Logger, lost.Node, lost.Left ?? "its leader lease expired", report.DurationSeconds * 1000);
         node.History.Add(report);
         return node.History.WriteAsync(cancellationToken);
     }

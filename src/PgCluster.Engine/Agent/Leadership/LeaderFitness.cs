@@ -39,7 +39,7 @@ internal sealed class LeaderFitness(NodeContext node)
 
         var reports = await node.Store.GetReportsAsync(cancellationToken);
         NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
-        var why = isUnreachable ? "the observers agree that this node is not healthy" : Overdue(server, deadline!.Value, others);
+        var why = isUnreachable ? "the health observers report that this node is unhealthy" : Overdue(server, deadline!.Value, others);
         return why is not null && new ElectionBallot(state).AsGuarded().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
             ? why
             : null;
@@ -61,7 +61,7 @@ internal sealed class LeaderFitness(NodeContext node)
         _standbysHave = standbysHave;
         deadline *= 1 << Math.Min(_inVain, MostDoublings);
         return node.Time.GetElapsedTime(_silentSince!.Value) > deadline
-            ? $"PostgreSQL has served no client for {DurationText.Format(deadline)}: {server.Evidence}"
+            ? $"PostgreSQL has been unable to serve clients for {DurationText.Format(deadline)}: {server.Evidence}"
             : null;
     }
 }

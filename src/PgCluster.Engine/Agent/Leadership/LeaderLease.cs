@@ -328,7 +328,10 @@ internal sealed partial class LeaderLease(
                     if (hold.IsGuarded)
                     {
                         OnLost?.Invoke(
-                            hold.Record.Term, obstacle is null ? "its lease could not be renewed" : $"it has no guard: {obstacle.Message}");
+                            hold.Record.Term,
+                            obstacle is null
+                                ? "the leader lease could not be renewed"
+                                : $"the software watchdog is not running: {obstacle.Message}");
                     }
 
                     return;
@@ -423,19 +426,20 @@ internal sealed partial class LeaderLease(
 
     [LoggerMessage(
         2104, LogLevel.Warning,
-        "{Node} leads without the store, on the word of every other agent: its lease was last renewed {AgeSeconds} s ago")]
+        "{Node} cannot renew the leader lease in etcd (last renewal {AgeSeconds} s ago), but remains the leader because all other "
+            + "agents confirmed it")]
     private partial void LogVouched(string node, double ageSeconds);
 
-    [LoggerMessage(2101, LogLevel.Information, "{Node} leads on timeline {Timeline} since revision {Revision}")]
+    [LoggerMessage(2101, LogLevel.Information, "{Node} acquired the leader lease on timeline {Timeline} at etcd revision {Revision}")]
     private partial void LogTaken(string node, int timeline, long revision);
 
-    [LoggerMessage(2102, LogLevel.Error, "{Node} must not lead any more: its lease was last renewed {AgeSeconds} s ago")]
+    [LoggerMessage(2102, LogLevel.Error, "{Node} lost the leader lease, which was last renewed {AgeSeconds} s ago")]
     private partial void LogLost(string node, double ageSeconds);
 
-    [LoggerMessage(2118, LogLevel.Error, "{Node} must not lead any more: its guard does not run and cannot be started: {Why}")]
+    [LoggerMessage(2118, LogLevel.Error, "{Node} must step down because its software watchdog could not be started: {Why}")]
     private partial void LogUnguarded(string node, string why);
 
-    [LoggerMessage(2103, LogLevel.Information, "{Node} has given its leadership back: {Why}")]
+    [LoggerMessage(2103, LogLevel.Information, "{Node} released the leader lease: {Why}")]
     private partial void LogReleased(string node, string why);
 
 #pragma warning disable CA1001 // Its token outlives it: others hold it.

@@ -39,8 +39,8 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
             null, node.IsHealthy, node.Time, cancellationToken);
         if (verdict.Winner != node.Self.Name)
         {
-            var candidates = string.Join("; ", verdict.Candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"));
-            NodeLog.Election(node.Logger, verdict.Winner ?? "nobody", verdict.Evidence, candidates);
+            var candidates = string.Join("; ", verdict.Candidates.Select(c => $"{c.Node}: {string.Join(", ", c.Reasons)}"));
+            NodeLog.Election(node.Logger, verdict.Winner ?? "none", verdict.Evidence, candidates);
             if (verdict.Winner is null)
             {
                 await ReportNoWinnerAsync(ballot.LastLeader!, verdict, began, cancellationToken);
@@ -89,12 +89,14 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
             && (state.Leader is not { } leader
                 || !IsKilled(leader, await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken))))
         {
-            throw Refusal($"there is a leader: {state.Leader?.Node}");
+            throw Refusal($"cannot vote while {state.Leader?.Node ?? "a node"} holds the leader lease");
         }
 
         if (status is { Role: NodeRole.Standby, State: NodeState.Running } && state.LastLeader is { MayStillRun: true } last)
         {
-            throw Refusal($"{last.Node} led without a guard, may still run, and this standby streams: it is not taken off for a vote");
+            throw Refusal(
+                $"cannot vote while this standby is still streaming: {last.Node} may still be the primary, "
+                + "because its software watchdog was disarmed");
         }
 
         failsafe.BeginVote();
@@ -102,7 +104,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         if (job is not null && !job.Info.OnlyStarts())
         {
             // A stopped former primary counts as a vote, so no job may attach it to the lost leader afterwards.
-            _ = node.Jobs.CancelAsync(job, new JobCancellation("no node leads, and this node votes"));
+            _ = node.Jobs.CancelAsync(job, new JobCancellation("the cluster has no leader, and this node must vote in an election"));
             await node.Jobs.UntilEndedAsync(job, new LeaderTiming(node.Config.Leader.Ttl).StopBudget, cancellationToken);
             status = await node.Server.ProbeAsync(cancellationToken);
         }
@@ -147,7 +149,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     {
         if (_reportedAbout != lost.Term && node.OthersHadTheirChance)
         {
-            var why = $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}, and nobody may take over: {verdict.Evidence}";
+            var why = $"{lost.DescribeLoss()}; no standby can be promoted automatically: {verdict.Evidence}";
             var report = node.History.Describe("election", why, lost.Node, verdict, began);
             await OperationHistory.AddOnceAsync(node.Store, report, lost.Term, cancellationToken);
             _reportedAbout = lost.Term;

@@ -68,7 +68,8 @@ internal sealed class NodeFailsafe
         {
             if (IsPromised)
             {
-                throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} has vouched for a leader that the store does not serve")
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{_node.Self.Name} cannot vote within leader.ttl of confirming a leader that cannot write to etcd")
                 {
                     Target = _node.Self.Name
                 };
@@ -88,8 +89,8 @@ internal sealed class NodeFailsafe
             {
                 throw new PgClusterException(
                     Reason.PlanStale,
-                    $"{_node.Self.Name} does not vouch for {leader}: "
-                        + (isAsked ? "it has not seen it lead last" : "leader.failsafe is off there"))
+                    $"{_node.Self.Name} cannot confirm {leader} as the leader: "
+                    + (isAsked ? "it has since voted or seen another leader" : $"leader.failsafe is off on {_node.Self.Name}"))
                 {
                     Target = _node.Self.Name,
                 };

@@ -68,12 +68,13 @@ internal sealed class NodeLeader(
         if (!ensured.IsCompleted)
         {
             throw new PgClusterException(
-                Reason.StepTimeout, $"{node.Self.Name} does not lead before its guard has started") { Target = node.Self.Name };
+                Reason.StepTimeout,
+                $"{node.Self.Name} cannot acquire the leader lease until its software watchdog has started") { Target = node.Self.Name };
         }
 
         if (node.Guard.Obstacle is { } why && node.Lease.Enforced && situation.LastLeader is { MayStillRun: false })
         {
-            await stepDown.RunAsync($"it has no guard: {why}");
+            await stepDown.RunAsync($"the software watchdog is not running: {why}");
         }
         else if (await HasSteppedDownSinceAsync(situation.Server, cancellationToken)
             || await LeadAsync(situation.Server, cancellationToken))
@@ -107,7 +108,7 @@ internal sealed class NodeLeader(
         if (!commit.Succeeded)
         {
             throw new PgClusterException(
-                Reason.PlanStale, "an operation was announced while the primary was being published; trying again");
+                Reason.PlanStale, "could not publish the primary's address in etcd because an operation has just started; retrying");
         }
 
         NodeLog.Published(node.Logger, node.Address, commit.Revision);

@@ -34,7 +34,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
 
         var began = node.History.Now;
         var promotion = await PromoteAndPublishAsync(decided, server);
-        var why = $"{name} had won the leadership, and its agent ended before it was promoted";
+        var why = $"{name} had acquired the leader lease, but its agent stopped before the promotion; the restarted agent completed it";
         node.History.Add(node.History.Describe(OperationKinds.Takeover, why, began) with
         {
             OldPrimary = decided.From,
@@ -63,7 +63,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         if (ballot.State.Operation is not { } running || running.Id != operation.Id)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current one") { Target = node.Self.Name };
+                Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current operation") { Target = node.Self.Name };
         }
 
         if (running.State == DecisionState.Promoted && running.Target == node.Self.Name && node.Lease.IsHeld)
@@ -74,7 +74,11 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         if (running.State != DecisionState.Running || running.Target != node.Self.Name)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"operation {operation.Id} was {running.State} for {running.Target}") { Target = node.Self.Name };
+                Reason.PlanStale,
+                $"cannot promote {node.Self.Name}: operation {operation.Id} has state {running.State} and target {running.Target}")
+            {
+                Target = node.Self.Name
+            };
         }
 
         // A leader that did not stop for this operation may be writing.
@@ -84,7 +88,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
                 Reason.PlanStale,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{other.Node} still leads; its lease ends {node.Config.Leader.Ttl.TotalSeconds:0.###} s after its agent's last word"))
+                    $"{other.Node} still holds the leader lease, which expires {node.Config.Leader.Ttl.TotalSeconds:0.###} s after "
+                        + $"its last renewal"))
             {
                 Target = other.Node
             };
@@ -97,7 +102,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
             new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken)
             ? decided
             : throw new PgClusterException(
-                Reason.LockLost, $"operation {operation.Id} may not be decided by this caller any more: the lock is not its own");
+                Reason.LockLost, $"cannot promote {node.Self.Name}: operation {operation.Id} no longer holds the cluster lock");
     }
 
     /// <summary>Takes the leadership for a server that is going to be promoted.</summary>
@@ -136,7 +141,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         catch (PgClusterException e)
         {
             // Half promoted is as good as promoted: it must not run when somebody else leads.
-            await stepDown.RunAsync($"it could not be promoted: {e.Message}");
+            await stepDown.RunAsync($"the promotion failed: {e.Message}");
             throw;
         }
 

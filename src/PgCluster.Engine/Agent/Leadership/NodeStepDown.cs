@@ -55,12 +55,12 @@ internal sealed class NodeStepDown(NodeContext node)
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
             await KillAsync();
-            how = "killed, because it did not stop in time";
+            how = "killed because it did not stop in time";
         }
 
         var name = node.Self.Name;
         node.History.Add(
-            node.History.Describe(OperationKinds.StepDown, $"{why}; PostgreSQL of {name} was {how}", began) with { OldPrimary = name });
+            node.History.Describe(OperationKinds.StepDown, $"{why}; PostgreSQL on {name} was {how}", began) with { OldPrimary = name });
         try
         {
             if (term is null || node.Lease.Term == term)

@@ -44,7 +44,7 @@ internal sealed class PrimaryRecovery(
             _restarts.Add(node.Time.GetTimestamp());
         }
 
-        var what = $"PostgreSQL of {node.Self.Name}, which leads, was down and was started again in place";
+        var what = $"PostgreSQL on the leader {node.Self.Name} was down and was restarted in place";
         start.AsPrimary($"{what}: {situation.Server.Evidence}", cancellationToken);
     }
 

@@ -80,8 +80,8 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
             return _logged = null;
         }
 
-        var why = node.LastFailure = $"{node.Self.Name} does not start as the primary, because {objection}. "
-            + "It rejoins as a standby when another node leads; if none is elected, use Invoke-PgFailover -Force";
+        var why = node.LastFailure = $"{node.Self.Name} cannot start as the primary because {objection}; "
+            + "it will rejoin as a standby when another node is elected; if none is, run Invoke-PgFailover -Force";
         if (Interlocked.Exchange(ref _logged, objection) != objection)
         {
             NodeLog.StartRefused(node.Logger, why);

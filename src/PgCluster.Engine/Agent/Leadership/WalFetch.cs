@@ -37,7 +37,8 @@ internal sealed class WalFetch(NodeContext node)
             {
                 throw new PgClusterException(
                     Reason.StepTimeout,
-                    $"{node.Self.Name} needs the WAL up to {wanted} from {source}, and receives none beyond {reached}. See its server log");
+                    $"{node.Self.Name} needs WAL up to {wanted} from {source}, but streaming stalled at {reached}; "
+                        + $"check the PostgreSQL log on {node.Self.Name}");
             }
 
             await Task.Delay(BetweenProbes, node.Time, cancellationToken);

@@ -75,8 +75,8 @@ internal sealed class NodeRejoin(NodeContext node)
         // Positions do not show everything: the leader may have written other WAL at the same ones, after its disk lost some.
         if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.NotStreaming && ++_followsInVain == MostFollowsInVain)
         {
-            const string Why = "it does not stream although its WAL is not ahead of the leader's. Its server log has the cause; "
-                + "if that is an invalid WAL record, use Repair-PgClusterNode -Method Clone";
+            const string Why = "it is not streaming, although its WAL is not ahead of the primary's; check its PostgreSQL log, "
+                + "and run Repair-PgClusterNode -Method Clone if the log reports an invalid WAL record";
             AskForRepair(new(RejoinMethod.Impossible, Why), situation.Leader, began);
         }
 
@@ -139,7 +139,7 @@ internal sealed class NodeRejoin(NodeContext node)
     {
         if (node.Lease.IsHeld)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} leads by now") { Target = node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} has become the leader") { Target = node.Self.Name };
         }
 
         var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
@@ -149,7 +149,7 @@ internal sealed class NodeRejoin(NodeContext node)
             throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name };
         }
 
-        await node.Jobs.CancelAsync("an operator repairs the node");
+        await node.Jobs.CancelAsync("an operator requested a repair");
         RejoinOutcome? outcome = null;
         var running = node.Jobs.Start(
             KindOf(plan), upstream.Name,
@@ -227,19 +227,20 @@ internal sealed class NodeRejoin(NodeContext node)
     private void AskForRepair(RejoinPlan plan, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
     {
         NodeLog.NeedsRepair(node.Logger, leader.Node, plan.Why);
-        node.LastFailure = $"it cannot replicate from {leader.Node}: {plan.Why}";
+        node.LastFailure = $"cannot replicate from {leader.Node}: {plan.Why}";
         Record(plan, new RejoinOutcome(plan.Method, null), leader, began);
     }
 
     private void Record(RejoinPlan plan, RejoinOutcome outcome, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
     {
-        var (method, kept) = (outcome.Method, outcome.KeptDirectory is { } directory ? $"; what was discarded is kept in {directory}" : "");
+        var (method, kept) = (outcome.Method, outcome.KeptDirectory is { } directory ? $"; the discarded data is in {directory}" : "");
         var loss = method is RejoinMethod.Rewind or RejoinMethod.Clone
             ? string.Create(
                 CultureInfo.InvariantCulture,
-                $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL were given up")
+                $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL "
+                    + $"were discarded")
             : "";
-        var report = node.History.Describe(OperationKinds.Rejoin, $"{node.Self.Name} {plan.Why}{loss}{kept}", began);
+        var report = node.History.Describe(OperationKinds.Rejoin, $"{node.Self.Name}: {plan.Why}{loss}{kept}", began);
         report = report with
         {
             Outcome = method == RejoinMethod.Impossible ? OperationOutcome.NeedsOperator : OperationOutcome.Succeeded,

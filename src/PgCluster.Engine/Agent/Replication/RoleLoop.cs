@@ -80,14 +80,15 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         var request = RoleTargets.Of(_node.Config, asked.MaxSteps == 0 ? RoleRounds.MostSteps : asked.MaxSteps)
             ?? throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                "synchronous.mode is manual, so that the list of synchronous standbys is yours and with it the roles: "
-                    + "set it to availability, protection or performance to have them adjusted");
+                "replication roles are not managed while synchronous.mode is manual; "
+                + "set synchronous.mode to availability, protection or performance");
         await _one.WaitAsync(cancellationToken);
         try
         {
             var status = Leading
                 ?? throw new PgClusterException(
-                    Reason.PlanStale, $"{_node.Self.Name} does not lead, or its server does not run: roles are the leader's to adjust")
+                    Reason.PlanStale,
+                    $"only the leader adjusts replication roles, and {_node.Self.Name} is not the leader or its PostgreSQL is not running")
                 {
                     Target = _node.Self.Name
                 };
@@ -238,7 +239,8 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         if (commit is not { Succeeded: true })
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"the roles were not changed: {_node.Self.Name} does not lead any more, or is about to hand over")
+                Reason.PlanStale,
+                $"the replication roles were not changed: {_node.Self.Name} is no longer the leader, or a failover is in progress")
             {
                 Target = _node.Self.Name
             };
@@ -323,10 +325,10 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         return new StoreOperation.Put(StoreKeys.History + report.Id, OperationHistory.ToJson(report));
     }
 
-    [LoggerMessage(2150, LogLevel.Information, "{Node} is a {To} from now on, and was a {From}: {Why}")]
+    [LoggerMessage(2150, LogLevel.Information, "Changed the replication role of {Node} from {From} to {To}: {Why}")]
     private partial void LogChanged(string node, MemberRole from, MemberRole to, string why);
 
-    [LoggerMessage(2151, LogLevel.Warning, "The roles are not as asked for: {Why}")]
+    [LoggerMessage(2151, LogLevel.Warning, "The replication roles do not match the configuration: {Why}")]
     private partial void LogWarning(string why);
 
     [LoggerMessage(2152, LogLevel.Warning, "The role hook failed: {Error}")]

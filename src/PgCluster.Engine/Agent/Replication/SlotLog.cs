@@ -14,6 +14,6 @@ internal static partial class SlotLog
     [LoggerMessage(9402, LogLevel.Information, "Cleared the xmin of idle replication slot {Slot}; the slot still retains its WAL")]
     public static partial void XminCleared(ILogger logger, string slot);
 
-    [LoggerMessage(9403, LogLevel.Information, "Changing primary_slot_name from {Former}, the slot from before the adoption, to {Slot}")]
+    [LoggerMessage(9403, LogLevel.Information, "Changing primary_slot_name from {Former}, which predates the adoption, to {Slot}")]
     public static partial void Moving(ILogger logger, string former, string slot);
 }

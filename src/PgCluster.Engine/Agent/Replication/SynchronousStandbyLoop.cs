@@ -43,7 +43,7 @@ internal sealed partial class SynchronousStandbyLoop(
     {
         if (!_writing.IsCompleted)
         {
-            return new SynchronousStep(null, null, "the previous list is still being written");
+            return new SynchronousStep(null, null, "the previous change of synchronous_standby_names is still being written");
         }
 
         if (_seen.Timeline != server.Timeline)
@@ -182,7 +182,7 @@ internal sealed partial class SynchronousStandbyLoop(
     }
 
     private PgClusterException StillWriting() =>
-        new(Reason.StepTimeout, $"a change of synchronous_standby_names on {_self.Name} has not finished: its server or disk is slow");
+        new(Reason.StepTimeout, $"a change of synchronous_standby_names on {_self.Name} has not finished; the server or its disk is slow");
 
     private async Task WriteAsync(SynchronousList list, string why, CancellationToken cancellationToken)
     {
@@ -229,6 +229,6 @@ internal sealed partial class SynchronousStandbyLoop(
     [LoggerMessage(2140, LogLevel.Warning, "{Node} has too few synchronous standbys: {Why}")]
     private partial void LogShort(string node, string why);
 
-    [LoggerMessage(2141, LogLevel.Information, "{Node} waits for other synchronous standbys: {Why}")]
+    [LoggerMessage(2141, LogLevel.Information, "Changed synchronous_standby_names on {Node}: {Why}")]
     private partial void LogChanged(string node, string why);
 }
