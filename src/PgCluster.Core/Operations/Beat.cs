@@ -1,17 +1,17 @@
 namespace PgCluster.Core.Operations;
 
 /// <summary>
-/// Waking up costs an idle daemon more than what it does then. So its loops wake together, at the half seconds of the machine's steady
-/// clock; those that count in whole seconds, at the whole ones.
+/// Aligns periodic timers. An idle daemon spends more CPU on waking up than on its work, so all its loops wake together: on the half
+/// seconds of the monotonic clock, or on the whole seconds if their interval is a whole number of seconds.
 /// </summary>
 internal static class Beat
 {
     private const long Half = TimeSpan.TicksPerSecond / 2;
 
-    // A timer may fire this much before its beat, and the next wait must not end at the same one.
+    // A timer may fire this much too early. The next wait must not end on the same tick.
     private const long Early = 10 * TimeSpan.TicksPerMillisecond;
 
-    /// <summary>A wait that ends at the last beat within <paramref name="wait"/>. One shorter than a beat stays as it is.</summary>
+    /// <summary>Shortens <paramref name="wait"/> so that it ends on a tick. A wait shorter than half a second is unchanged.</summary>
     public static TimeSpan OnBeat(this TimeProvider time, TimeSpan wait)
     {
         var beat = wait.Ticks % TimeSpan.TicksPerSecond == 0 ? TimeSpan.TicksPerSecond : Half;

@@ -1,33 +1,33 @@
 namespace PgCluster.Core.Operations;
 
 /// <summary>
-/// The way clients take to their database, and how to lead it to another one without an error on their side. The order is: prepare, stop,
-/// flip the pointer in the source database, switch, release. Each call returns what a report says of it. Errors are
-/// <see cref="PgClusterException"/>. Disposing releases what was not released.
+/// The path from clients to their database, which a database move redirects without client errors. The order is: prepare, stop, commit the
+/// cutover in the source database, switch, release. Each method returns the step's detail text for the report and throws
+/// <see cref="PgClusterException"/> on failure. Disposing releases the route if necessary.
 /// </summary>
 internal interface IClientRoute : IAsyncDisposable
 {
     /// <summary>
-    /// Cancelled when the promise of <see cref="StopAsync"/> can no longer be relied on: a flip that is not committed by then must not be
-    /// tried.
+    /// Cancelled when the guarantee of <see cref="StopAsync"/> no longer holds. A cutover that is not committed by then must not be
+    /// attempted.
     /// </summary>
     CancellationToken StopLost => CancellationToken.None;
 
     /// <summary>
-    /// Announces the move, keeps others from changing the route meanwhile, and proves that everyone on it could follow. Clients notice
-    /// nothing.
+    /// Announces the move, locks the route against other changes, and verifies that every pooler or client on it can be redirected. Clients
+    /// are not affected.
     /// </summary>
     Task<string> PrepareAsync(CancellationToken cancellationToken);
 
-    /// <summary>Returns when nobody can write through this route any more; clients wait.</summary>
+    /// <summary>Returns when no client can write through this route. Clients wait instead of failing.</summary>
     Task<string> StopAsync(CancellationToken cancellationToken);
 
-    /// <summary>Leads the route to the target; only after the flip. May be called again when it failed.</summary>
+    /// <summary>Points the route to the target. Call it only after the cutover. It may be retried after a failure.</summary>
     Task<string> SwitchAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Lets clients go on, wherever the route leads now, and others change it. Before <see cref="SwitchAsync"/> it is the undo: the
-    /// announcement is taken back, so the pointer must not be flipped.
+    /// Resumes the clients, wherever the route points now, and unlocks the route. Before <see cref="SwitchAsync"/> this is the undo: it
+    /// withdraws the announcement, so the cutover must not be committed afterwards.
     /// </summary>
     Task<string> ReleaseAsync(CancellationToken cancellationToken);
 }

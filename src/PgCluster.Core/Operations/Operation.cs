@@ -1,12 +1,12 @@
 namespace PgCluster.Core.Operations;
 
 /// <summary>
-/// The frame of every change: plan, run, report. A subclass judges what it finds by pure checks, and writes each of its steps once,
-/// with <see cref="Step"/>. <see cref="OperationRunner"/> has the rule by which steps are run and undone.
+/// Base class of every change: plan, run, report. A subclass validates the observed state with pure checks and declares each step once,
+/// with <see cref="Step"/>. <see cref="OperationRunner"/> defines how steps are run and undone.
 /// </summary>
 internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string why, string actor) : IOperation
 {
-    /// <summary>The budget of a copy: it takes as long as it takes, and can be stopped.</summary>
+    /// <summary>The timeout of a step that copies data. It is effectively unlimited; the operator can cancel the step.</summary>
     protected static readonly TimeSpan NoHurry = TimeSpan.FromDays(7);
 
     private readonly List<OperationStep> _steps = [];
@@ -16,10 +16,10 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
 
     protected TimeProvider Time => time;
 
-    /// <summary>user@host of who asks.</summary>
+    /// <summary>The caller, as user@host.</summary>
     protected string Actor => actor;
 
-    /// <summary>The error for a run of a plan without steps.</summary>
+    /// <summary>The error message for running a plan that has no steps.</summary>
     protected virtual string NothingToDo => "there is nothing to do";
 
     public async Task<OperationReport> RunAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -39,7 +39,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
         return report;
     }
 
-    /// <summary>Makes the plan: what the checks found and, unless one of them failed, the steps that are added.</summary>
+    /// <summary>Creates the plan from the check results. Steps are added only if no check has failed.</summary>
     protected OperationPlan MakePlan(OperationPlan judged, Action addSteps)
     {
         Plan = judged with { Id = Guid.CreateVersion7(time.GetUtcNow()).ToString("n") };
@@ -52,9 +52,9 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     }
 
     /// <summary>
-    /// Adds a step. Its name stands in people's history and scripts, and never changes. A step for a list of nodes or poolers that is
-    /// empty is left out; a step for the whole cluster has the list <c>null</c>. An undo without an action is only shown: the action
-    /// <paramref name="atEnd"/>, which runs in any case, or the undo of an earlier step does the work.
+    /// Adds a step. Its name appears in users' history and scripts, so it must never change. The step is skipped if
+    /// <paramref name="nodes"/> is empty; pass <c>null</c> for a step that applies to the whole cluster. An undo without an action is only
+    /// displayed: its work is done by <paramref name="atEnd"/>, which always runs, or by the undo of an earlier step.
     /// </summary>
     protected void Step(
         string name, string text, IReadOnlyCollection<string>? nodes, TimeSpan budget, StepAction run,
@@ -70,7 +70,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
         }
     }
 
-    /// <summary>Runs the steps. An override holds what they share meanwhile, and completes the report.</summary>
+    /// <summary>Runs the steps. An override can hold resources that the steps share, and can add to the report.</summary>
     protected virtual async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         var result = await new OperationRunner(time, undoBudget, observer).RunAsync(_steps, cancellationToken).ConfigureAwait(false);
@@ -100,6 +100,6 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
         };
     }
 
-    /// <summary>Adds the report to the history, as far as that can be reached.</summary>
+    /// <summary>Adds the report to the history if the history is reachable.</summary>
     protected abstract Task RecordAsync(OperationReport report);
 }

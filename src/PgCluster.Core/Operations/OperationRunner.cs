@@ -1,16 +1,16 @@
 namespace PgCluster.Core.Operations;
 
 /// <summary>
-/// Runs steps in order. The rule, in full:
-/// a step's undo is registered before the step runs, so that a step which failed half-way is undone too;
-/// the first failure before the point of no return stops the run and undoes in reverse order, under a budget of its own that
-/// begins when the undoing begins and that the caller's cancellation does not touch;
-/// once a step that is the point of no return has begun, nothing is undone and cancellation is not heard: every remaining step is
-/// tried, those that nobody waits for again and again within their budget while somebody does not answer, and what failed is reported.
-/// The one exception is an error of that step with <see cref="PgClusterException.IsUndoSafe"/>: then everything is undone.
+/// Runs steps in order, by these rules:
+/// (1) A step's undo is registered before the step runs, so a step that fails halfway is undone too.
+/// (2) The first failure before the point of no return stops the run, and the steps are undone in reverse order. Each undo has its own
+/// timeout and ignores the caller's cancellation.
+/// (3) Once the point of no return has begun, nothing is undone and cancellation is ignored. Every remaining step is attempted, and
+/// failures are reported. A step with <see cref="OperationStep.TriesAgain"/> is retried until its timeout while a peer is unreachable.
+/// (4) The one exception: if the point of no return fails with <see cref="PgClusterException.IsUndoSafe"/>, everything is undone.
 /// </summary>
-/// <param name="undoBudget">How long each undo may take.</param>
-/// <param name="observer">Is told of each step; null for nobody.</param>
+/// <param name="undoBudget">The timeout of each undo.</param>
+/// <param name="observer">Notified of each step; may be null.</param>
 internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOperationObserver? observer = null)
 {
     private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(100);
@@ -18,9 +18,9 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
     private readonly TimeProvider _time = time;
     private readonly IOperationObserver? _observer = observer;
 
-    /// <summary>Runs <paramref name="steps"/>. Never throws: what went wrong is in the result.</summary>
+    /// <summary>Runs <paramref name="steps"/>. Never throws: errors are returned in the result.</summary>
     /// <param name="steps">The steps in order.</param>
-    /// <param name="cancellationToken">Asks for the run to stop; heard only before the point of no return.</param>
+    /// <param name="cancellationToken">Cancels the run. Ignored after the point of no return.</param>
     public async Task<OperationResult> RunAsync(IReadOnlyList<OperationStep> steps, CancellationToken cancellationToken)
     {
         var run = new Run(_time, _observer);
@@ -76,7 +76,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
         return new OperationResult(outcome, run.Steps, error, run.StartedAt, run.Elapsed);
     }
 
-    /// <summary>The only way is forward: whoever does not answer now may do so before the budget is over.</summary>
+    /// <summary>Retries while a peer is unreachable. The step cannot be undone, and the peer may recover before the timeout.</summary>
     private StepAction Persistently(StepAction action) => async cancellationToken =>
     {
         PgClusterException? silence = null;
@@ -141,7 +141,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
             {
                 failure = e;
             }
-#pragma warning disable CA1031 // Whatever a step throws must not keep the undo of the others from running.
+#pragma warning disable CA1031 // An unexpected exception must not prevent the undo of the other steps.
             catch (Exception e)
 #pragma warning restore CA1031
             {
@@ -158,33 +158,33 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
     }
 }
 
-/// <summary>Does a step or undoes it, and returns what the report says of that.</summary>
+/// <summary>Runs or undoes a step, and returns its detail text for the report.</summary>
 internal delegate Task<string> StepAction(CancellationToken cancellationToken);
 
-/// <summary>A step of a plan together with what carries it out.</summary>
+/// <summary>A step of a plan, with the actions that implement it.</summary>
 /// <param name="Plan">The step as the plan shows it.</param>
-/// <param name="RunAsync">Does it; returns what the report says of it.</param>
+/// <param name="RunAsync">Runs the step, and returns its detail text for the report.</param>
 internal sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
 {
     /// <summary>
-    /// True when it is tried again after the point of no return, until its budget is over, while the store, an agent or a pooler does not
-    /// answer: it does the same each time, and no client waits for it.
+    /// True if the step is retried after the point of no return, until its timeout, while etcd, an agent or a pooler is unreachable. The
+    /// step must be idempotent, and no client may be waiting for it.
     /// </summary>
     public bool TriesAgain { get; init; }
 
-    /// <summary>True when it has effects that no undo removes: a run that fails after this step has begun needs an operator.</summary>
+    /// <summary>True if the step has effects that cannot be undone. A run that fails after it has begun needs an operator.</summary>
     public bool IsLasting { get; init; }
 
-    /// <summary>Undoes it, when a later step or the step itself fails before the point of no return; null when nothing has to be.</summary>
+    /// <summary>Undoes the step if it or a later step fails before the point of no return; null if there is nothing to undo.</summary>
     public StepAction? UndoAsync { get; init; }
 
-    /// <summary>Runs at the end in any case, after every undo of later steps; null when nothing has to be.</summary>
+    /// <summary>Always runs at the end, after later steps have been undone; null if there is nothing to release.</summary>
     public StepAction? FinallyAsync { get; init; }
 }
 
-/// <summary>What a run of steps came to.</summary>
+/// <summary>The result of a run.</summary>
 /// <param name="Outcome">How it ended.</param>
-/// <param name="Steps">Every step and undo in the order they ended.</param>
+/// <param name="Steps">Every step and undo, in the order in which they finished.</param>
 /// <param name="Error">The first error; null when there was none.</param>
 /// <param name="StartedAt">When it began.</param>
 /// <param name="Elapsed">How long it took.</param>

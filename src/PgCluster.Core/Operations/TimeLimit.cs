@@ -1,6 +1,6 @@
 namespace PgCluster.Core.Operations;
 
-/// <summary>A token that is cancelled when the time is over, or with the caller's.</summary>
+/// <summary>A token that is cancelled by a timeout or by the caller's token.</summary>
 internal sealed class TimeLimit : IDisposable
 {
     private readonly CancellationTokenSource _timer;
@@ -14,10 +14,10 @@ internal sealed class TimeLimit : IDisposable
 
     public CancellationToken Token => _either.Token;
 
-    /// <summary>True when the time is over, whatever the caller has done.</summary>
+    /// <summary>True if the timeout has expired, whether or not the caller has cancelled.</summary>
     public bool IsOver => _timer.IsCancellationRequested;
 
-    /// <summary>Gives it another length, counted from now, unless it is over.</summary>
+    /// <summary>Restarts the timeout with a new length, unless it has already expired.</summary>
     public void Restart(TimeSpan length) => _timer.CancelAfter(length);
 
     public void End() => _timer.Cancel();

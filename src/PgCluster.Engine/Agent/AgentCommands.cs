@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>The commands that are the same under either manager.</summary>
+/// <summary>The agent commands that are the same under every cluster manager.</summary>
 internal abstract class AgentCommands : ICommonNodeAgent
 {
     private readonly AgentContext _node;
@@ -48,7 +48,7 @@ internal abstract class AgentCommands : ICommonNodeAgent
     public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
         await _node.Server.Queries.GetSessionsAsync(cancellationToken);
 
-    /// <summary>Refuses a caller that may not command this server.</summary>
+    /// <summary>Throws if the caller is not allowed to change this server.</summary>
     private protected virtual Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken) =>
         VerifyLockAsync(operation, cancellationToken);
 

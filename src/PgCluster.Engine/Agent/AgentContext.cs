@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// What the parts of an agent share under either manager. One gate orders commands and the agent's own rounds, so that neither sees the
-/// other half-done.
+/// The state that the parts of an agent share under every cluster manager. One mutex, the gate, serializes commands and the rounds of the
+/// main loop, so that neither sees the other's work half done.
 /// </summary>
 internal abstract class AgentContext(
     NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, TimeProvider time, ILogger logger, string version,
@@ -33,10 +33,10 @@ internal abstract class AgentContext(
 
     public StoreKeys Keys { get; } = new(config.Etcd.PrimaryKey);
 
-    /// <summary>What is published while this node is the primary.</summary>
+    /// <summary>The address that is published in etcd while this node is the primary.</summary>
     public string Address => new PrimaryAddress(self.Host, self.Port).ToString();
 
-    /// <summary>This node's report in the store.</summary>
+    /// <summary>This node's report in etcd.</summary>
     public ReportKey Report { get; } = new(self.Name, PlaceOf(machine, self), config.Agent.StateTtl, store);
 
     /// <summary>The server as last probed; null before the first probe.</summary>
@@ -45,12 +45,12 @@ internal abstract class AgentContext(
     /// <summary>The nodes out of service, as last read.</summary>
     public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes { get; private set; } = new Dictionary<string, NodeSuspension>();
 
-    /// <summary>Logs under the manager's own event id.</summary>
+    /// <summary>Logs an error with the event id of this cluster manager.</summary>
     public abstract void LogFailure(PgClusterException error);
 
     public abstract void LogDefect(Exception error);
 
-    /// <summary>A probe of the server as a report of this node.</summary>
+    /// <summary>Builds this node's report from a probe.</summary>
     public virtual NodeReport Describe(PostgresStatus status) =>
         new(self.Name, status, version, time.GetUtcNow())
         {
@@ -70,10 +70,10 @@ internal abstract class AgentContext(
         return status;
     }
 
-    /// <summary>Adds to a probe what the agent knows beyond the server's own answer.</summary>
+    /// <summary>Adds facts that only the agent knows to a probe.</summary>
     private protected virtual PostgresStatus Complete(PostgresStatus status) => status;
 
-    /// <summary>Ends the suspensions whose time is over, and remembers the others. Returns the state without the former.</summary>
+    /// <summary>Deletes expired suspensions from etcd and caches the others. Returns the state without the expired ones.</summary>
     public async Task<ClusterState> UpdateSuspensionsAsync(ClusterState state, CancellationToken cancellationToken)
     {
         state = await state.EndOverdueSuspensionsAsync(store, time, cancellationToken);
@@ -85,7 +85,8 @@ internal abstract class AgentContext(
     public bool IsSuspended(string node) => SuspendedNodes.ContainsKey(node);
 
     /// <summary>
-    /// A caller names a node, and this configuration says where it is: an address of the caller's choice would get this node's passwords.
+    /// Replaces a caller-supplied address with the configured address of the named node. Otherwise a caller could make the agent send this
+    /// node's passwords to any host.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
     public UpstreamAddress Known(UpstreamAddress named) =>
@@ -98,23 +99,23 @@ internal abstract class AgentContext(
                 Target = named.Name
             };
 
-    /// <summary>Waits for the gate; it is held until the result is disposed.</summary>
+    /// <summary>Acquires the gate. Dispose the result to release it.</summary>
     public async Task<IDisposable> EnterAsync(CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken);
         return new Entered(_gate);
     }
 
-    /// <summary>Makes the next round come at once.</summary>
+    /// <summary>Starts the next round immediately.</summary>
     public void Wake() => _wake.TrySetResult();
 
-    /// <summary>Returns after <see cref="Wake"/>, or after that time. One caller at a time.</summary>
+    /// <summary>Waits for <see cref="Wake"/> or for the timeout. Only one caller may wait at a time.</summary>
     public async Task WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var timer = time.CreateTimer(_ => Wake(), null, timeout, Timeout.InfiniteTimeSpan);
         await _wake.Task.WaitAsync(cancellationToken);
 
-        // A Wake before this line is not lost: the round that follows sees its cause.
+        // A Wake call before this line is not lost: the next round sees the change that caused it.
         _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 

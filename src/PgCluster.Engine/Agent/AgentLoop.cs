@@ -3,8 +3,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// The agent of one node under either manager: round after round, and at once when something has changed. It disposes neither the server
-/// nor the store.
+/// The agent's main loop under every cluster manager. It runs a round (one iteration) at a fixed interval, and immediately after a change.
+/// It does not dispose the server or the etcd client.
 /// </summary>
 internal abstract class AgentLoop
 {
@@ -13,26 +13,26 @@ internal abstract class AgentLoop
     /// <summary>The server as last probed; null before the first probe.</summary>
     public PostgresStatus? LastStatus => Node.Status;
 
-    /// <summary>True while this node is out of service, as last read: nobody is to read from it.</summary>
+    /// <summary>True while this node is out of service, as last read. Clients should not read from it.</summary>
     public bool IsSuspended => Node.IsSuspended(Node.Self.Name);
 
-    /// <summary>True while the store answers: the node's lease is alive.</summary>
+    /// <summary>True while etcd responds, that is, while the lease of this node's report is alive.</summary>
     public bool StoreReachable => Node.Report.IsAlive;
 
-    /// <summary>Who led last and how far it had written, as last read; null when unknown, or where the agents do not lead.</summary>
+    /// <summary>The last leader and its WAL position, as last read; null if unknown, or if the agents do not elect leaders.</summary>
     public virtual LastLeader? LastLeader => null;
 
-    /// <summary>What this agent does for others.</summary>
+    /// <summary>The commands that this agent serves to clients and other agents.</summary>
     public abstract AgentCommands Commands { get; }
 
     private protected abstract AgentContext Node { get; }
 
     private protected abstract TimeSpan UntilNextRound { get; }
 
-    /// <summary>A probe of the server as a report of this node.</summary>
+    /// <summary>Builds this node's report from a probe.</summary>
     public NodeReport Describe(PostgresStatus status) => Node.Describe(status);
 
-    /// <summary>Probes the server and does nothing else, so that there is an answer before the first round.</summary>
+    /// <summary>Only probes the server, so that a status is available before the first round.</summary>
     public async Task LookAsync(CancellationToken cancellationToken)
     {
         try
@@ -45,10 +45,10 @@ internal abstract class AgentLoop
         }
     }
 
-    /// <summary>Works until <paramref name="cancellationToken"/> ends it; the server stays as it is then.</summary>
+    /// <summary>Runs until cancelled. The server is left as it is.</summary>
     public abstract Task RunAsync(CancellationToken cancellationToken);
 
-    /// <summary>Returns when a successor would lose nothing by taking the work over.</summary>
+    /// <summary>Returns when the agent can be handed off to a successor without losing work.</summary>
     public virtual Task UntilAtRestAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>One round: observes, decides, acts.</summary>
@@ -68,7 +68,7 @@ internal abstract class AgentLoop
             }
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
             {
-                // A defect in one round must not leave the node without an agent: the next round may do better.
+                // A bug in one round must not leave the node without an agent. The next round may succeed.
                 Node.LogDefect(e);
             }
             catch (OperationCanceledException)
@@ -84,6 +84,6 @@ internal abstract class AgentLoop
         new KeyLoop(Node.Store, key, isPrefix, Node.Config.Agent.KeyRetryInterval, Node.Time, Node.LogFailure)
             .RunAsync(seen, cancellationToken);
 
-    /// <summary>False when the same was logged last.</summary>
+    /// <summary>False if <paramref name="what"/> is the same as in the previous call. Used to avoid repeated log lines.</summary>
     private protected bool IsNews(string what) => Interlocked.Exchange(ref _said, what) != what;
 }

@@ -4,15 +4,15 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Keeps restore_command out of operations and puts it back afterwards, and tracks the archive position. It runs beside the agent's main
+/// Suspends restore_command during operations, restores it afterwards, and tracks the archive position. It runs independently of the main
 /// loop, which may be waiting for a server that needs its restore_command.
 /// </summary>
 internal sealed class ArchiveLoop(NodeContext node)
 {
-    // A standby that has just been pointed to a new primary reconnects once more, at the end of the old timeline.
+    // A standby that has just been repointed to a new primary reconnects once more, at the end of the old timeline.
     private static readonly TimeSpan HoldWhenRunning = TimeSpan.FromSeconds(1);
 
-    // A standby that still does not stream then may need WAL that only the archive has.
+    // A standby that is still not streaming after this time may need WAL that only the archive has.
     private static readonly TimeSpan HoldOtherwise = TimeSpan.FromSeconds(5);
 
     private readonly HashSet<string> _lockKeys = new(StringComparer.Ordinal);
@@ -26,7 +26,8 @@ internal sealed class ArchiveLoop(NodeContext node)
         RepeatAsync(cancellationToken));
 
     /// <summary>
-    /// An operation takes the cluster's lock well before it stops a server, and a running restore_command cannot be cancelled.
+    /// Suspends restore_command as soon as the cluster lock is acquired, which is well before an operation stops a server. A
+    /// restore_command that is already running cannot be cancelled.
     /// </summary>
     private Task OnLockAsync(StoreEvent seen, CancellationToken cancellationToken)
     {
@@ -68,7 +69,8 @@ internal sealed class ArchiveLoop(NodeContext node)
         var (status, isLocked) = (node.Status!, _isLocked);
         var isRunning = status.State == NodeState.Running;
 
-        // A standby connects to its upstream only after it has replayed its own WAL, and would ask the archive for each segment of that.
+        // A standby connects to its upstream only after it has replayed its local WAL. Until then it would ask the archive for each
+        // segment.
         var isReplaying = !isRunning && status.ReplayLsn > _replayed;
         _replayed = status.ReplayLsn;
         if (!(isLocked && await node.Server.Archive.SuspendRestoreCommandAsync(cancellationToken)) && !isReplaying)
@@ -96,7 +98,7 @@ internal sealed class ArchiveLoop(NodeContext node)
             await work(cancellationToken);
             _failure = null;
         }
-#pragma warning disable CA1031 // No error may end this loop: restore_command would stay suspended.
+#pragma warning disable CA1031 // This loop must survive any error, or restore_command would stay suspended.
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
 #pragma warning restore CA1031
         {

@@ -4,11 +4,12 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// A fast shutdown whose timeout counts from its last progress. A slow shutdown checkpoint still ends sooner than crash recovery.
+/// A fast shutdown whose timeout restarts whenever the checkpointer makes progress. Even a slow shutdown checkpoint is faster than crash
+/// recovery.
 /// </summary>
 internal static class FastShutdown
 {
-    /// <summary>A standby that hangs must not keep clients waiting: a shutdown without progress becomes an immediate one.</summary>
+    /// <summary>Falls back to an immediate shutdown if there is no progress, so that a hung standby cannot keep clients waiting.</summary>
     public static async Task OrImmediateAsync(NodeContext node, TimeSpan patience)
     {
         if (!await TryAsync(node.Server, patience, node.Time))
@@ -19,7 +20,7 @@ internal static class FastShutdown
     }
 
     /// <summary>
-    /// False, with the server still shutting down, when the checkpointer has written nothing for <paramref name="patience"/>.
+    /// Returns false if the checkpointer writes nothing for <paramref name="patience"/>. The server is then still shutting down.
     /// </summary>
     public static async Task<bool> TryAsync(IPostgresServer server, TimeSpan patience, TimeProvider time)
     {

@@ -3,7 +3,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Hands each <see cref="NodeAction"/> to the class that does it, and then does what is due in every round.</summary>
+/// <summary>Dispatches each <see cref="NodeAction"/> to the class that implements it, and then runs the tasks of every round.</summary>
 /// <param name="stopping">Cancelled when the agent is disposed. An election outlives the main loop until then.</param>
 internal sealed class NodeActions(
     NodeContext node, AutomaticFailover failover, NodeLeader leader, NodeStepDown stepDown, PrimaryRecovery recovery, ServerStart start,
@@ -12,17 +12,17 @@ internal sealed class NodeActions(
     private readonly NodeSlots _slots = new(node);
     private readonly NodeAdvice _advice = new(node);
 
-    // Until pause_expiry a pause of the redirect's client may still be held.
+    // Until failover.pause_expiry has passed, the command that created the redirect may still hold a pause.
     private readonly RedirectSettler _redirects =
         new(node.Server, node.Store, node.Config.Failover.PauseExpiry, node.Time, node.Logger, node.Config.Nodes);
 
-    /// <param name="state">The store as this round has read it.</param>
+    /// <param name="state">The etcd state that this round has read.</param>
     public async Task RunAsync(NodeAction action, NodeSituation situation, ClusterState state, CancellationToken cancellationToken)
     {
         var server = situation.Server;
         await ActAsync(action, situation, state, cancellationToken);
 
-        // Taking the leadership has put a new policy on record: the next round, which comes at once, reads it.
+        // Acquiring the lease has recorded a new policy, so skip this. The next round starts immediately and reads it.
         if (action != NodeAction.Lead && server is { Role: NodeRole.Primary, State: NodeState.Running }
             && situation.PublishedNode == node.Self.Name && node.Lease.IsHeld)
         {
@@ -111,7 +111,7 @@ internal sealed class NodeActions(
             case NodeAction.LeaveAlone:
                 node.LogOnce(NodeLog.ForeignServer, node.Describe(situation.Server).Postgres.Evidence);
 
-                // Nor may the guard end it, and a node of this cluster can lead.
+                // Releasing the lease also disarms the watchdog, which must not kill that server, and lets another node be elected.
                 await node.Lease.ReleaseAsync("the data directory belongs to another cluster", cancellationToken);
                 break;
             case NodeAction.Wait:

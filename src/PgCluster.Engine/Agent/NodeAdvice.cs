@@ -4,8 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// In failover.mode advice: decides as an automatic failover would, promotes and stops nobody, and writes that to the history, once for
-/// each loss.
+/// Implements failover.mode = advice. Computes what an automatic failover would do and writes that to the history, once per loss of the
+/// leader. It neither promotes nor stops a server.
 /// </summary>
 internal sealed class NodeAdvice
 {
@@ -14,12 +14,12 @@ internal sealed class NodeAdvice
 
     public NodeAdvice(NodeContext node) => _node = node;
 
-    /// <summary>Says what would be done about the leader, unless an agent has said it: whichever comes first.</summary>
+    /// <summary>Records the advice, unless another agent has already recorded it.</summary>
     public async Task GiveAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         var lost = situation.LastLeader!;
 
-        // A leader that is not well may still be lost later.
+        // Use a separate key for an unhealthy leader, because its loss later in the same term must be reported too.
         var about = situation.HoldsLease ? $"{lost.Term} not healthy" : lost.Term;
         if (_advisedAbout == about)
         {
@@ -29,7 +29,7 @@ internal sealed class NodeAdvice
         var began = _node.History.Now;
         var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken);
 
-        // In this mode no leader is guarded, which forbids an election: the question is who would win if there were one.
+        // In this mode the watchdog is disarmed, which forbids an election. The advice says who would win if one were held.
         var verdict = await ballot.AsGuarded().VoteAsync(
             _node.Config,
             (node, token) => node.Name == _node.Self.Name
@@ -46,7 +46,7 @@ internal sealed class NodeAdvice
             NodeLog.Advice(_node.Logger, advice, why);
         }
 
-        // Not before it stands there: a store that did not answer is asked again.
+        // Set this only after the write, so that the advice is retried if etcd did not respond.
         _advisedAbout = about;
     }
 }

@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>What an agent does for others: answers, votes, and the commands of whoever holds the cluster's lock.</summary>
+/// <summary>The requests that an agent serves: status queries, votes, and commands from the holder of the cluster lock.</summary>
 internal sealed class NodeCommands : AgentCommands, INodeAgent
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
@@ -26,12 +26,12 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         : base(node) => (_node, _leader, _start, _election, _promotion, _failsafe, _rejoin, _roles, _stopping) =
             (node, leader, start, election, promotion, failsafe, rejoin, roles, stopping);
 
-    /// <summary>What still watches over a server that an operation stopped.</summary>
+    /// <summary>The timer that starts the server again if the operation that stopped it never finishes.</summary>
     internal Task ReturnTimer => _returnTimer;
 
     /// <summary>
-    /// Until no operation has this server stopped: one that has, and is forgotten, is settled first. Whatever has been settled since is not
-    /// waited for.
+    /// Waits until no operation has the server stopped. An abandoned operation is resolved first. The timer of an operation that is already
+    /// resolved is not awaited.
     /// </summary>
     internal async Task UntilSettledAsync()
     {
@@ -57,7 +57,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 Reason.PlanStale, $"{Name} is not a running primary (role {status.Role}, state {status.State})") { Target = Name };
         }
 
-        // A fast shutdown waits only for the standbys that are connected: without this look a target that has just left would be found out
+        // A fast shutdown waits only for connected standbys. Without this check, a target that has just disconnected would be noticed only
         // after the primary is down, while clients wait.
         if (status.Standbys.FirstOrDefault(s => s.Name == target) is not { State: "streaming" })
         {
@@ -73,7 +73,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var shutdown = await _node.Server.Process.StopAsync(mode, cancellationToken);
         await _node.MarkDeposedAsync();
 
-        // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
+        // This node keeps the lease until the target acquires it, so that no other node is elected in between.
         if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken))
         {
             throw new PgClusterException(Reason.LockLost, $"{Name} no longer holds the leader lease") { Target = Name };
@@ -83,7 +83,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     /// <summary>
-    /// See <see cref="INodeAgent.RestartPrimaryAsync"/>. The lock need not be held: an operation that lost it has to be undone too.
+    /// See <see cref="INodeAgent.RestartPrimaryAsync"/>. The lock is not required, because an operation that has lost it must be undone
+    /// too.
     /// </summary>
     public async Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken)
     {
@@ -114,7 +115,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     {
         using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
 
-        // A look that the server did not answer in time says nothing of its timeline, and the leader's record would carry a wrong one.
+        // A probe that timed out has no timeline, and the leader's record would get a wrong one.
         var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen
             ? seen
             : await _node.Server.ProbeAsync(cancellationToken);
@@ -136,8 +137,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 await FinishStopAsync(cancellationToken);
             }
 
-            // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this
-            // is done the return timer stays armed.
+            // Do not use the caller's token: if the caller dies now, the server must not be left configured as a standby but down. The
+            // return timer stays armed until this is done.
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
             await _node.Server.Replication.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
             _node.Intend(i => i.Settle());
@@ -195,7 +196,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         await RefuseIfKnownAsync(cancellationToken);
         await _node.Server.Setup.PlaceNewAsync(operation.Id, cancellationToken);
 
-        // It is down because nobody has started it yet, not because a person wants it so.
+        // The server is down because it has never been started, not because an operator stopped it.
         _node.Intend(i => i.Stop());
         _node.Wake();
     }
@@ -206,7 +207,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         return await _node.Server.Setup.DiscardNewAsync(operation.Id, cancellationToken);
     }
 
-    /// <summary>Only a cluster that nobody has ever led can be made.</summary>
+    /// <summary>Throws unless the cluster is new, that is, etcd has no record of it or of a leader.</summary>
     private async Task RefuseIfKnownAsync(CancellationToken cancellationToken)
     {
         var state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
@@ -255,7 +256,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         {
             await VerifyLockAsync(operation, cancellationToken);
 
-            // Only a copy that a person has asked for may take the place of what is not this cluster's.
+            // Data of another cluster may be replaced only by a base backup that an operator has explicitly requested.
             if (order.Request != RepairMethod.Clone)
             {
                 _node.RefuseUnlessOurs(_node.Status);
@@ -301,7 +302,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 };
         }
 
-        // From here on without the caller's token: a server that was told to stop has to be started again.
+        // Do not use the caller's token from here on: once the server is told to stop, it must be started again.
         await _node.Jobs.CancelAsync("an operator requested a restart");
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
@@ -322,8 +323,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     /// <summary>
-    /// Brings the server back when the operation that stopped it was forgotten. Carries the operation's id: a later one is none of its
-    /// business.
+    /// Starts the server again if the operation that stopped it has not finished by its expiry. It acts only on that operation, not on a
+    /// later one.
     /// </summary>
     private async Task ReturnAfterAsync(string operationId, TimeSpan expiry, CancellationToken cancellationToken)
     {
@@ -348,13 +349,13 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             }
             catch (PgClusterException e) when (e.Reason == Reason.PlanStale)
             {
-                // A later operation has begun: what to do with a server that is down is decided as when the agent starts.
+                // A later operation has begun. Treat the stopped server as if the agent had just started.
                 _node.Intend(i => i.GiveUp(operationId));
                 _node.Wake();
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
-                // The leadership ended while the server was being started: the next try decides anew.
+                // The lease was lost while the server was starting. The next attempt decides again.
                 await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
             }
             catch (PgClusterException e)
@@ -362,7 +363,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 _node.LogFailure(e);
                 await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
             }
-#pragma warning disable CA1031 // A full disk, say: as long as nobody settles the operation, this agent does nothing but report.
+#pragma warning disable CA1031 // For example a full disk. Keep retrying: until the operation is resolved, this agent only reports.
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
 #pragma warning restore CA1031
             {
@@ -373,7 +374,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     /// <summary>
-    /// Settles an operation that stopped this server: abandoned, it starts as the primary it was; decided for the target, it follows.
+    /// Resolves an operation that stopped this server. If the operation is abandoned, the server starts as the primary again. If the target
+    /// was promoted, it starts as a standby of the target.
     /// </summary>
     private async Task<(NodeAction Action, RunningJob Job)> BeginSettleAsync(string operationId, CancellationToken cancellationToken)
     {
@@ -383,7 +385,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var status = await FinishStopAsync(cancellationToken);
         if (action == NodeAction.Start)
         {
-            // It still leads, or does so again; and says that it does not yield any more, so that the operation's target cannot take over.
+            // Keep or reacquire the lease, and withdraw the yield, so that the operation's target can no longer acquire it.
             if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken))
                 && !await _leader.LeadAsync(status, cancellationToken))
             {
@@ -412,14 +414,14 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     /// <summary>
-    /// An operation does not wait for the end of the postmaster that it stops, and that one never accepts connections again. Returns the
-    /// server as it was found.
+    /// Finishes an operation's shutdown. The operation does not wait for the postmaster to exit, and that postmaster never accepts
+    /// connections again. Returns the status from before this call.
     /// </summary>
     private async Task<PostgresStatus> FinishStopAsync(CancellationToken cancellationToken)
     {
         var status = await _node.Server.ProbeAsync(cancellationToken);
 
-        // No round stops a deposed server that another program has started while an operation has it.
+        // Also stop a deposed server that another program has started. No round does that during an operation.
         if (status.PostmasterPid != 0 && (status.Deposed || status.PostmasterPid == _node.Intent.EndsOnCommand))
         {
             await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).StopBudget);
@@ -436,8 +438,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     /// <summary>
-    /// The timeline a standby of <paramref name="upstream"/> has to reach; 0 when it was not promoted by this operation. A standby streams
-    /// the old timeline to its end first and disconnects there, so one that streams at all has not arrived yet.
+    /// The timeline that a standby of <paramref name="upstream"/> must reach; 0 if this operation did not promote the upstream. Streaming
+    /// alone is not enough: a standby first streams the old timeline to its end, and then reconnects.
     /// </summary>
     private async Task<int> TimelineOfAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken) =>
         await _node.Store.GetOperationAsync(cancellationToken) is { State: DecisionState.Promoted } decision

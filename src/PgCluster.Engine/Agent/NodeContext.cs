@@ -11,7 +11,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// What the parts of an agent share where the agents manage the cluster: the leader lease, and what is remembered from round to round.
+/// The state that the parts of an agent share under the native manager: the leader lease, and facts that are kept between rounds.
 /// </summary>
 internal sealed class NodeContext : AgentContext
 {
@@ -47,7 +47,7 @@ internal sealed class NodeContext : AgentContext
 
     public IClusterPeers Peers { get; }
 
-    /// <summary>The keepers of the poolers.</summary>
+    /// <summary>The connections to the poolers' controllers.</summary>
     public PoolerConnections Contacts { get; }
 
     public NodeGuard Guard { get; }
@@ -56,50 +56,55 @@ internal sealed class NodeContext : AgentContext
 
     public NodeJobs Jobs { get; }
 
-    /// <summary>What this agent has decided by itself.</summary>
+    /// <summary>The history entries for this agent's automatic actions.</summary>
     public NodeHistory History { get; }
 
     /// <summary>How long the leader has been silent.</summary>
     public LeaderSilence Silence { get; }
 
-    /// <summary>Whether the leader's records in the store are current.</summary>
+    /// <summary>Whether the leader's records in etcd are current.</summary>
     public RecordAge Records { get; }
 
-    /// <summary>True when the server has written WAL although it had gone back in time: only a base backup can repair it.</summary>
+    /// <summary>
+    /// True if the server has written WAL after its data directory reverted to an older state. Only a base backup can repair it.
+    /// </summary>
     public bool HasRewrittenWal { get; set; }
 
     public ServerIntent Intent => Volatile.Read(ref _intent);
 
-    /// <summary>True when the server ran already when the agent came; null before the first look.</summary>
+    /// <summary>True if the server was already running when the agent started; null before the first probe.</summary>
     public bool? FoundRunning { get; set; }
 
-    /// <summary>Which database system the cluster is, as last read; null when nobody has said so.</summary>
+    /// <summary>The cluster's identity, as last read; null if none is recorded.</summary>
     public ClusterIdentity? Cluster { get; set; }
 
     /// <summary>
-    /// Why the agent leaves its server alone until the cluster is initialised; null when it does not, or has not looked yet.
+    /// Why the agent does not manage its server until the cluster is initialized; null if it does, or before the first round.
     /// </summary>
     public string? WaitsFor { get; set; }
 
-    /// <summary>What another node's agent said last while it led; null when this agent has seen no other leader.</summary>
+    /// <summary>The latest report of another node while it was the leader; null if this agent has seen no other leader.</summary>
     public NodeReport? LastSaidByLeader { get; set; }
 
-    /// <summary>Why the server did not come up or back when the agent tried last; null when it has not failed since it ran.</summary>
+    /// <summary>Why the last attempt to start or rejoin the server failed; null if none has failed since the server last ran.</summary>
     public string? LastFailure { get; set; }
 
-    /// <summary>Timestamp since when nobody leads; 0 while somebody does.</summary>
+    /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
     public long LeaderlessSince { get; set; }
 
     /// <summary>See <see cref="CrashRule.ChanceForOthers"/>.</summary>
     public bool OthersHadTheirChance => LeaderlessSince != 0 && Time.GetElapsedTime(LeaderlessSince) > CrashRule.ChanceForOthers(Config);
 
-    /// <summary>Timestamp since when this standby streams from nobody; 0 while it streams.</summary>
+    /// <summary>The timestamp since which this standby has not been streaming; 0 while it streams.</summary>
     public long StrandedSince { get; set; }
 
-    /// <summary>Makes one move, atomically: a lost lease stops the server without waiting for the gate.</summary>
+    /// <summary>Applies one transition atomically, because a lost lease stops the server without acquiring the gate.</summary>
     public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);
 
-    /// <summary>Keeps other programs from starting the stopped server as a primary. A broken disk must not prevent a failover.</summary>
+    /// <summary>
+    /// Prevents other programs from starting the stopped server as a primary. An error is only logged, because a broken disk must not
+    /// prevent a failover.
+    /// </summary>
     public async Task MarkDeposedAsync()
     {
         string? error;
@@ -133,7 +138,7 @@ internal sealed class NodeContext : AgentContext
         }
     }
 
-    /// <summary>Logs an error. One of the node's own server stays part of its state until the server runs.</summary>
+    /// <summary>Logs an error. An error of this node's server also stays in the node's report until the server runs.</summary>
     public void Failed(PgClusterException error)
     {
         LogFailure(error);
@@ -143,7 +148,7 @@ internal sealed class NodeContext : AgentContext
         }
     }
 
-    /// <summary>Logs a message unless it was the last one that was logged this way.</summary>
+    /// <summary>Logs a message, unless it is the same as in the previous call.</summary>
     public void LogOnce(Action<ILogger, string> log, string what)
     {
         if (Interlocked.Exchange(ref _logged, what) != what)
@@ -165,7 +170,7 @@ internal sealed class NodeContext : AgentContext
         Job = Jobs.Current?.Info,
     };
 
-    /// <summary>True while the nodes that this agent began with are the cluster's.</summary>
+    /// <summary>True if the cluster still has the members that this agent started with.</summary>
     public bool IsCurrent(Members members)
     {
         if (Interlocked.Exchange(ref _membersLogged, members.Revision) != members.Revision)
@@ -179,7 +184,9 @@ internal sealed class NodeContext : AgentContext
         return _membership.IsCurrent(members);
     }
 
-    /// <summary>Refuses to do anything to a server that is not this cluster's to command.</summary>
+    /// <summary>
+    /// Throws if the agent must not change the server: it belongs to another cluster, is being restored, or is not adopted yet.
+    /// </summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>, <see cref="Reason.PlanStale"/>.
     /// </exception>
@@ -202,7 +209,7 @@ internal sealed class NodeContext : AgentContext
         }
     }
 
-    /// <summary>What the agent remembers beyond the configuration it works by.</summary>
+    /// <summary>The state that is passed on when the agent is reloaded or handed off.</summary>
     public NodeMemory Memory
     {
         get => new(Intent.Starting, Intent.StoppedByAgent, FoundRunning, Cluster, LeaderlessSince, StrandedSince);
@@ -210,7 +217,7 @@ internal sealed class NodeContext : AgentContext
             (Intent.Inherit(value), value.FoundRunning, value.Cluster, value.LeaderlessSince, value.StrandedSince);
     }
 
-    /// <summary>A primary whose disk takes no write serves no client, whatever it answers.</summary>
+    /// <summary>Treats a primary whose disk rejects writes as unable to serve clients, even if it responds to queries.</summary>
     private protected override PostgresStatus Complete(PostgresStatus status)
     {
         _writes.Follow(status);
@@ -233,7 +240,7 @@ internal sealed class NodeContext : AgentContext
         $"the data directory {Self.DataDirectory} on {Self.Name} belongs to another cluster: "
         + $"its system identifier is {status.SystemIdentifier}, but cluster {cluster.Name} has {cluster.SystemIdentifier}";
 
-    /// <summary>What a long message begins with; where that only announces what a program said, with its last line.</summary>
+    /// <summary>The first line of a message. If that line only introduces a program's output, the last line is appended.</summary>
     public static string InOneLine(string message)
     {
         var lines = message.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
@@ -248,7 +255,7 @@ internal sealed class NodeContext : AgentContext
         _ => null,
     };
 
-    /// <summary>True when the latest probes of too many observers did not reach this node, and another node may replace it.</summary>
+    /// <summary>True if too many observers failed to reach this node in their latest probes, and automatic failover is on.</summary>
     public bool IsCutOff()
     {
         var verdict = _consensus.Now().Of(Self.Name);
@@ -256,7 +263,7 @@ internal sealed class NodeContext : AgentContext
         return Lease.Enforced && failed > 0 && verdict.Votes.Count - failed < verdict.Needed;
     }
 
-    /// <summary>Whether the PostgreSQL of another node answers, asked directly, in a tenth of a lease.</summary>
+    /// <summary>Whether another node's PostgreSQL responds to a direct connection within a tenth of the lease.</summary>
     public async Task<bool> PostgresAnswersAsync(string name, CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time, cancellationToken);
@@ -271,11 +278,11 @@ internal sealed class NodeContext : AgentContext
         }
     }
 
-    /// <summary>What a node's agent said last; null when it has not, or its lease is over.</summary>
+    /// <summary>A node's latest report; null if it has none, or the report's lease has expired.</summary>
     public async Task<NodeReport?> ReportOfAsync(string name, CancellationToken cancellationToken) =>
         await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken) is { } entry ? NodeReport.FromJson(entry.Value) : null;
 
-    /// <summary>Where a node of the configuration is streamed from.</summary>
+    /// <summary>The replication address of a configured node.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
     public UpstreamAddress UpstreamOf(string name)
     {
@@ -285,13 +292,13 @@ internal sealed class NodeContext : AgentContext
         return new UpstreamAddress(node.Name, node.Host, node.Port);
     }
 
-    /// <summary>Where the leader of a look is streamed from, through the slot that it keeps for this node.</summary>
+    /// <summary>The leader's replication address, with the slot that the leader keeps for this node.</summary>
     public UpstreamAddress LeaderOf(NodeSituation situation) => UpstreamOf(situation.Leader!.Node) with
     {
         Slot = SlotRule.ToStreamThrough(Config, Self.Name, situation.Server, situation.LeaderSlots),
     };
 
-    /// <summary>host:port of a node, as a standby's status says where it streams from.</summary>
+    /// <summary>The address as host:port, in the form in which a standby's status reports its upstream.</summary>
     public static string TextOf(UpstreamAddress upstream) =>
         string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
 }

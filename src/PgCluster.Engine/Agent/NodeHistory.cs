@@ -5,18 +5,18 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// What an agent has decided by itself, for the cluster's history. Much of it is decided because the store is away: it is kept, and written
-/// after the next look at which the store answers.
+/// Queues the history entries for an agent's automatic actions. Many of those happen because etcd is unreachable, so the entries are
+/// written after the next round in which etcd responds.
 /// </summary>
 internal sealed class NodeHistory(string node, string cluster, IClusterStore store, TimeProvider time)
 {
     private readonly ConcurrentQueue<OperationReport> _due = [];
     private readonly ConcurrentDictionary<string, string> _last = new(StringComparer.Ordinal);
 
-    /// <summary>The moment something begins, for the report of it.</summary>
+    /// <summary>The current time, to be passed later as the start of a report.</summary>
     public (DateTimeOffset At, long Clock) Now => (time.GetUtcNow(), time.GetTimestamp());
 
-    /// <summary>The report of something that began then and is over now.</summary>
+    /// <summary>Creates the report of an action that started at <paramref name="began"/> and has just finished.</summary>
     public OperationReport Describe(string kind, string why, (DateTimeOffset At, long Clock) began) => new()
     {
         Id = Guid.CreateVersion7(began.At).ToString("n"),
@@ -32,7 +32,7 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
     };
 
     /// <summary>
-    /// The same of an election, held or thought through, that leaves the cluster to a person; with what speaks against each node.
+    /// Creates the report of a real or simulated election that needs an operator. It lists the reasons for or against each node.
     /// </summary>
     public OperationReport Describe(string kind, string why, string lost, ElectionVerdict verdict, (DateTimeOffset At, long Clock) began)
     {
@@ -50,11 +50,11 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
         };
     }
 
-    /// <summary>Keeps a report until it is written.</summary>
+    /// <summary>Queues a report.</summary>
     public void Add(OperationReport report) => _due.Enqueue(report);
 
-    /// <summary>The same for what is decided at every look anew: once, until the same kind of thing is about something else.</summary>
-    /// <param name="about">The term it is decided in, and the cause.</param>
+    /// <summary>Queues a report that every round would repeat, unless the last one of its kind had the same subject.</summary>
+    /// <param name="about">The subject: the term, and the cause.</param>
     public void AddOnce(OperationReport report, string about)
     {
         if (_last.GetValueOrDefault(report.Kind) != about)
@@ -64,7 +64,7 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
         }
     }
 
-    /// <summary>Writes what is due, as far as the store answers.</summary>
+    /// <summary>Writes the queued reports, and stops at the first etcd error.</summary>
     public async Task WriteAsync(CancellationToken cancellationToken)
     {
         while (_due.TryDequeue(out var report))
@@ -75,7 +75,7 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
             }
             catch (PgClusterException)
             {
-                // The next look tries again.
+                // The next round retries.
                 _due.Enqueue(report);
                 return;
             }

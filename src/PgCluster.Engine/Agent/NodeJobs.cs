@@ -5,8 +5,8 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Runs a node's long work outside the main loop and the gate, one job at a time. Only the holder of the gate starts a job, so a round
-/// or a command that finds none has the server to itself.
+/// Runs a node's long tasks outside the main loop and the gate, one job at a time. Only the holder of the gate starts a job, so a round or
+/// command that finds no job has exclusive access to the server.
 /// </summary>
 internal sealed class NodeJobs(NodeContext node)
 {
@@ -16,12 +16,14 @@ internal sealed class NodeJobs(NodeContext node)
     private volatile RunningJob? _current;
     private long _lastId;
 
-    /// <summary>The job that runs; null when there is none.</summary>
+    /// <summary>The running job; null if there is none.</summary>
     public RunningJob? Current => _current;
 
-    /// <summary>Starts a job and returns at once. Its error is logged and becomes part of the node's state.</summary>
+    /// <summary>Starts a job and returns immediately. If the job fails, its error is logged and included in the node's report.</summary>
     /// <param name="kind">One of <see cref="JobKinds"/>.</param>
-    /// <param name="upstream">See <see cref="NodeJob.Upstream"/>. The main loop cancels the job when another node leads.</param>
+    /// <param name="upstream">
+    /// See <see cref="NodeJob.Upstream"/>. The main loop cancels the job if a different node becomes the leader.
+    /// </param>
     /// <param name="work">The work. Its token is cancelled with the job, and with <paramref name="cancellationToken"/>.</param>
     /// <param name="admitsCommands">See <see cref="RunningJob.AdmitsCommands"/>.</param>
     public RunningJob Start(
@@ -33,7 +35,7 @@ internal sealed class NodeJobs(NodeContext node)
             throw Busy(other);
         }
 
-        // From the clock, so that an id does not repeat after a restart of the agent.
+        // The id comes from the clock, so that it does not repeat after the agent restarts.
         var now = node.Time.GetUtcNow();
         _lastId = Math.Max(_lastId + 1, now.ToUnixTimeSeconds());
         var info = new NodeJob { Id = _lastId.ToString(CultureInfo.InvariantCulture), Kind = kind, StartedAt = now, Upstream = upstream };
@@ -43,12 +45,12 @@ internal sealed class NodeJobs(NodeContext node)
     }
 
     /// <summary>
-    /// Records that a job has started the server, unless the agent has cancelled the job. A step-down cancels it and then stops the
-    /// server, which must not look like an operator's stop.
+    /// Records that a job has started the server, unless the agent has cancelled the job. A step-down cancels the job and then stops the
+    /// server, and that stop must not be mistaken for an operator's.
     /// </summary>
     public void NoteStarted(RunningJob job) => node.Intend(i => job.Cancellation is { ByOperator: false } ? i : i.Started());
 
-    /// <summary>Cancels the job that runs, if there is one. The task completes when no job runs, and never fails.</summary>
+    /// <summary>Cancels the running job, if any. The task completes when the job has ended, and never fails.</summary>
     public Task CancelAsync(string why) => _current is { } job ? CancelAsync(job, new JobCancellation(why)) : Task.CompletedTask;
 
     /// <summary>Cancels one job. The task completes when it has ended, and never fails.</summary>
@@ -82,7 +84,9 @@ internal sealed class NodeJobs(NodeContext node)
         }
     }
 
-    /// <summary>Enters the gate for a command that changes the server, when no job is in its way. The gate stays free meanwhile.</summary>
+    /// <summary>
+    /// Acquires the gate for a command that changes the server, once no conflicting job is running. The gate is not held during the wait.
+    /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: a job is still running.</exception>
     public async Task<IDisposable> EnterIdleAsync(CancellationToken cancellationToken)
     {
@@ -142,7 +146,7 @@ internal sealed class NodeJobs(NodeContext node)
             node.Failed(e);
             error = e;
         }
-#pragma warning disable CA1031 // No error may leave the node with a job that never ends.
+#pragma warning disable CA1031 // Any error must end the job, or the node would stay busy forever.
         catch (Exception e)
 #pragma warning restore CA1031
         {
@@ -153,7 +157,7 @@ internal sealed class NodeJobs(NodeContext node)
         _current = null;
         job.End(error);
 
-        // After a failure the next regular round retries: a job that fails at once would otherwise keep the loop spinning.
+        // After a failure, wait for the next regular round. A job that fails immediately would otherwise make the loop spin.
         if (error is null || job.Cancellation is not null)
         {
             node.Wake();

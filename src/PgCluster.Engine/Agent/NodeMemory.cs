@@ -2,14 +2,15 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>What an agent goes on from: its own work with other nodes in the cluster, or that of the process before it.</summary>
-/// <param name="Starting">True until the first look that was complete.</param>
-/// <param name="StoppedByAgent">True when the agent itself stopped the server, because this node must not lead.</param>
-/// <param name="FoundRunning">True when the server ran already when the agent came; null before the first look.</param>
-/// <param name="Cluster">Which database system the cluster is, as last read; null when nobody has said so.</param>
+/// <summary>The state that an agent inherits after a change of the membership, or from its predecessor in an in-place upgrade.</summary>
+/// <param name="Starting">True until the first complete round.</param>
+/// <param name="StoppedByAgent">True if the agent stopped the server, for example because the node lost the lease.</param>
+/// <param name="FoundRunning">True if the server was already running when the agent started; null before the first probe.</param>
+/// <param name="Cluster">The cluster's identity, as last read; null if none is recorded.</param>
 /// <param name="LeaderlessSince">
-/// Timestamp since when nobody leads; 0 while somebody does. Of the machine's monotonic clock, which all its processes share.
+/// The timestamp since which there has been no leader; 0 while there is one. It uses the monotonic clock, which all processes of a machine
+/// share.
 /// </param>
-/// <param name="StrandedSince">Timestamp since when this standby streams from nobody; 0 while it streams.</param>
+/// <param name="StrandedSince">The timestamp since which this standby has not been streaming; 0 while it streams.</param>
 internal sealed record NodeMemory(
     bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterIdentity? Cluster, long LeaderlessSince, long StrandedSince);

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeRound(
     NodeContext node, SituationTracker tracker, NodeActions actions, AutomaticFailover failover, LeaderWatch watch, ServerStart start)
 {
-    // standby.signal is written once for each stop: an operator who removes it, to run pg_rewind by hand, is not overruled.
+    // standby.signal is written only once per stop, so that an operator can remove it to run pg_rewind manually.
     private bool _isMarkedDeposed;
     private bool _mayBeStopping;
     private volatile bool _hasActed;
@@ -25,12 +25,12 @@ internal sealed class NodeRound(
         }
     }
 
-    /// <summary>True when the round was complete: the store answered, and the cluster is under management.</summary>
+    /// <summary>Returns true if the round was complete: etcd responded, and the cluster is initialized.</summary>
     private async Task<bool> TryAsync(bool starting, CancellationToken cancellationToken)
     {
         using var gate = await node.EnterAsync(cancellationToken);
 
-        // Before the probe: a job may end during the round, and the probe would then show its work half done.
+        // Read the job before the probe. A job may finish during the round, and the probe would then show its work half done.
         var job = node.Jobs.Current?.Info;
         var hasReported = false;
         try
@@ -77,7 +77,8 @@ internal sealed class NodeRound(
     }
 
     /// <summary>
-    /// Right after the leader has left, decides by the last probe and writes no report: clients wait, and the vote probes again.
+    /// The fast path after the leader key is deleted. It uses the last probe and writes no report, because clients are waiting and the vote
+    /// probes again.
     /// </summary>
     private async Task<bool> TryElectAsync(NodeJob? job, CancellationToken cancellationToken)
     {
@@ -105,8 +106,9 @@ internal sealed class NodeRound(
             node.LastFailure = null;
         }
 
-        // No operator stopped it while this agent ran: it may also come back later, when there is a primary to follow.
-        // The same holds for a shutdown that the previous agent may have ordered, which a server that hangs carries out much later.
+        // A server that was already down when the agent started is not treated as stopped by an operator, so it may rejoin later, when
+        // there is a primary. The same applies to a shutdown that the previous agent may have requested, which a hung server completes much
+        // later.
         var isDown = status.State is NodeState.Stopped or NodeState.Crashed;
         var wasUnattended = _mayBeStopping || (starting && node.FoundRunning == false);
         _mayBeStopping = (starting || _mayBeStopping)
@@ -133,7 +135,7 @@ internal sealed class NodeRound(
         if (action is not (NodeAction.Wait or NodeAction.LeaveAlone) && situation.Server.Data != DataDirectoryState.Empty
             && situation.Job?.OnlyStarts() != false)
         {
-            // Ahead of time: a failover must not wait for a process to start. A guard exits while its data directory is missing.
+            // Start the watchdog in advance, so that a failover does not wait for it. It would exit while the data directory is missing.
             node.Guard.Ensure(cancellationToken);
         }
 
@@ -149,7 +151,7 @@ internal sealed class NodeRound(
     }
 
     /// <summary>
-    /// False when another program has started the server since the probe: it has to be stopped before the lease is released.
+    /// Returns false if another program has started the server since the probe. That server must be stopped before the lease is released.
     /// </summary>
     private async Task<bool> MarkIfDeposedAsync(NodeSituation situation, NodeAction action, CancellationToken cancellationToken)
     {

@@ -7,14 +7,15 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// The agent of one node under the native manager. It connects the parts, runs the watches and each <see cref="NodeRound"/>, and ends them.
+/// The agent of one node under the native manager. It wires up the components, runs the etcd watches and each <see cref="NodeRound"/>, and
+/// shuts them down.
 /// </summary>
 internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 {
     private const string AgentStops = "the agent is stopping";
 
-    // How long connections to a dead leader hang while a pooler cannot be paused; whoever starts the server by hand finds its port free
-    // after it.
+    // How long a dead primary's listening sockets are held open if a pooler cannot be paused. After that, the port is free for an operator
+    // who starts the server manually.
     private static readonly TimeSpan HoldAtMost = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
@@ -31,7 +32,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private Task _rounds = Task.CompletedTask;
 
     /// <summary>
-    /// Makes the agent of <paramref name="self"/>. <paramref name="guard"/> ends the server when this process cannot;
+    /// Creates the agent of <paramref name="self"/>. <paramref name="guard"/> kills the server if this process cannot stop it.
     /// <paramref name="hook"/> runs after every round of the role loop.
     /// </summary>
     public NodeSupervisor(
@@ -64,7 +65,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     public override NodeCommands Commands { get; }
 
-    /// <summary>What the next one goes on from; final when this one has ended its work.</summary>
+    /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
     public NodeMemory Memory => _node.Memory;
 
     public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
@@ -87,8 +88,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     /// <summary>
-    /// Goes on from what the agent before this one remembered, null for nothing; when that one has ended its work, and before
-    /// <see cref="RunAsync"/>.
+    /// Restores the previous agent's state; null for none. Call it after that agent has stopped, and before <see cref="RunAsync"/>.
     /// </summary>
     public void GoOnFrom(NodeMemory? memory)
     {
@@ -100,7 +100,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _failsafe.GoOn();
     }
 
-    /// <summary>Works until <paramref name="cancellationToken"/> ends it; the server stays as it is then.</summary>
+    /// <summary>Runs until cancelled. The server is left as it is.</summary>
     public override async Task RunAsync(CancellationToken cancellationToken)
     {
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
@@ -112,7 +112,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             TrackAsync(StoreKeys.Members, true, _ => _situation.MembersChanged(), token),
             TrackAsync(StoreKeys.Roles, false, _roleWatch.Apply, token),
 
-            // As they come: a round hears them late.
+            // Record heartbeats as they arrive. A round would see them late.
             TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
             WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token));
         await (_rounds = RunRoundsAsync(token));
@@ -122,8 +122,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns when this agent has looked and acted at least once, and nothing that it has begun is unfinished: whoever takes its work over
-    /// then loses nothing by it, the leadership included, which an agent takes up from the one before it.
+    /// Returns when this agent has completed a round and has no unfinished work. A successor can then replace it without losing anything,
+    /// including the leader lease, which the successor reacquires.
     /// </summary>
     public override async Task UntilAtRestAsync(CancellationToken cancellationToken)
     {
@@ -134,7 +134,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     /// <summary>
-    /// See <see cref="LeaderLease.AwaitRelief"/>; when <see cref="RunAsync"/> has ended, and before the next agent can begin.
+    /// See <see cref="LeaderLease.AwaitRelief"/>. Call it after <see cref="RunAsync"/> has returned, and before the next agent can start.
     /// </summary>
     public void AwaitRelief() => _node.Lease.AwaitRelief();
 
@@ -142,7 +142,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public Task UntilRelievedAsync() => _node.Lease.UntilRelievedAsync();
 
     /// <summary>
-    /// Withdraws the node's report from the store. The server stays as it is, and for the rest of its lease a leader stays the leader.
+    /// Deletes the node's report from etcd. The server is left as it is, and a leader remains the leader until its lease expires.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -164,7 +164,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         {
             if (_node.Status is { PostmasterPid: > 0 and var postmaster })
             {
-                // In this order: what is waited for is never newer than what is held.
+                // The order matters: the awaited postmaster must never be newer than the one whose sockets are held.
                 var exit = _node.Server.Process.WaitForExitAsync(cancellationToken);
                 using var listeners = _node.Server.Process.HoldListeners();
                 await exit;
@@ -172,7 +172,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 var paused = _failover.OnPostmasterExit(postmaster);
                 _node.Wake();
 
-                // The sockets stay open until then: a pooler that is refused before its pause refuses its clients in turn.
+                // Keep the sockets open until the poolers are paused. A pooler whose connection is refused before that rejects its own
+                // clients.
                 await paused.WaitAsync(HoldAtMost, _node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 

@@ -7,21 +7,21 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// What the agent of the primary does about a redirect that its client left pending: looks at the pointer in the source database, and
-/// <see cref="RedirectDecider"/> says what follows. One round at a time.
+/// Resolves a pooler redirect that an interrupted database move left pending. The primary's agent reads the move's state from the source
+/// database, and <see cref="RedirectDecider"/> chooses the action. Calls must not overlap.
 /// </summary>
 internal sealed partial class RedirectSettler(
     IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger,
     IReadOnlyList<NodeConfig>? nodes = null)
 {
-    // Since when nobody has held the lock, as far as this process has seen, and for which run: an earlier one's time does not count.
+    // Since when this process has seen the cluster lock free, and for which run. Time from an earlier run does not count.
     private (Guid Run, long Since)? _unattended;
 
-    // Goes on between turns: a host that is silent must not hold up this cluster's own leader.
+    // The search continues across rounds, so that an unresponsive host of the other cluster cannot delay this cluster's leader.
     private (Redirect Of, Task<(PrimaryAddress Server, string? WhyNot)[]> Answers)? _search;
 
-    /// <summary>One look at the redirect and what follows from it.</summary>
-    /// <param name="locked">True while somebody holds the cluster's lock.</param>
+    /// <summary>Reads the redirect and acts on it.</summary>
+    /// <param name="locked">True while the cluster lock is held.</param>
     public async Task ReconcileAsync(bool locked, CancellationToken cancellationToken)
     {
         try
@@ -30,12 +30,12 @@ internal sealed partial class RedirectSettler(
         }
         catch (PgClusterException e)
         {
-            // The next round looks again; what else the agent has to do must not wait for it.
+            // The next round retries. The agent's other work must continue.
             LogNotSettled(e.Message);
         }
     }
 
-    /// <summary>The same for an agent that has read the store in this round: without a redirect there is nothing to look at.</summary>
+    /// <summary>Uses the etcd state that this round has read, to skip the work if there is no redirect.</summary>
     public Task ReconcileAsync(ClusterState state, CancellationToken cancellationToken)
     {
         if (state[StoreKeys.Redirect] is not null)
@@ -54,7 +54,7 @@ internal sealed partial class RedirectSettler(
         if (!locked && standing is { State: RedirectState.Active, InCluster: false, SystemIdentifier: null }
             && standing.NodeAt(nodes ?? []) is not null)
         {
-            // Earlier versions wrote the address alone, with which clients would stay after a failover.
+            // Earlier versions recorded only the address, so the poolers would stay on that server after a failover.
             await store.CommitAsync(
                 [RedirectRecord.Unchanged(entry)],
                 [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken);

@@ -3,22 +3,22 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>A node's report in the store: under a lease of its agent, of whom there is only one.</summary>
-/// <param name="place">Where this agent is, as its reports say.</param>
+/// <summary>A node's report in etcd. It is bound to a lease of the node's agent, and only one agent may write it.</summary>
+/// <param name="place">This agent's machine and data directory, as its reports state them.</param>
 /// <param name="timeToLive">How long the report outlives the agent.</param>
 internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
 {
     private readonly KeptLease _lease = new(store, timeToLive);
     private (IStoreLease Lease, string Says, DateTimeOffset At)? _written;
 
-    /// <summary>True while the lease is alive: the store answers.</summary>
+    /// <summary>True while the lease is alive, which shows that etcd responds.</summary>
     public bool IsAlive => _lease.IsAlive;
 
     /// <summary>
-    /// Writes a report, under a new lease where the last one is over. One that says nothing new is written twice in a lease's time only:
-    /// etcd keeps every write.
+    /// Writes a report, under a new lease if the last one has expired. An unchanged report is written only twice per lease length, because
+    /// etcd keeps every revision.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: another agent works under that name.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: another agent uses this node name.</exception>
     public async Task PutAsync(NodeReport report, CancellationToken cancellationToken)
     {
         if (!IsAlive)
@@ -39,14 +39,14 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
         _written = (lease, says, report.ObservedAt);
     }
 
-    /// <summary>The same as a part of somebody's transaction.</summary>
+    /// <summary>The write of a report, for use in the caller's transaction.</summary>
     public StoreOperation Put(NodeReport report)
     {
         _written = null;
         return new StoreOperation.Put(StoreKeys.Nodes + node, report.ToJson(), _lease.Current);
     }
 
-    /// <summary>Withdraws it.</summary>
+    /// <summary>Deletes the report.</summary>
     public ValueTask DisposeAsync() => _lease.EndAsync();
 
     private async Task RefuseSecondAgentAsync(CancellationToken cancellationToken)

@@ -17,7 +17,7 @@ internal sealed class RunningJob(NodeJob info)
     private volatile NodeJob _info = info;
     private JobCancellation? _cancellation;
 
-    /// <summary>What the node reports of it.</summary>
+    /// <summary>The job as it appears in the node's report.</summary>
     public NodeJob Info => _info;
 
     /// <summary>True for the start of a standby, which may replay for hours: commands do not wait for it.</summary>

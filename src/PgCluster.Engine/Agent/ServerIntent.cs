@@ -1,51 +1,52 @@
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// What the agent means its server to do, which no probe can tell: a stopped server looks the same whoever stopped it. It changes only by
-/// the moves below. The reasons can hold together: a leader may lose its lease while an operation has its server stopped.
+/// The agent's intent for its server. A probe cannot show it, because a stopped server looks the same no matter who stopped it. It changes
+/// only through the transitions below. Several parts can apply at once: for example, a leader may lose its lease while an operation has its
+/// server stopped.
 /// </summary>
 internal sealed record ServerIntent
 {
-    /// <summary>True until the first complete round: a server that is down is then started, whoever stopped it.</summary>
+    /// <summary>True until the first complete round. A server that is down is then started, no matter who stopped it.</summary>
     public bool Starting { get; private init; } = true;
 
-    /// <summary>True when the server is down by the agent's doing and not by a person's: it may come back.</summary>
+    /// <summary>True if the agent, not an operator, stopped the server. The agent may then start it again.</summary>
     public bool StoppedByAgent { get; private init; }
 
-    /// <summary>The operation that has the server stopped. Until that is settled, the agent only reports.</summary>
+    /// <summary>The operation that has stopped the server. Until that operation is resolved, the agent only reports.</summary>
     public string? StoppedFor { get; private init; }
 
-    /// <summary>Process id of the last postmaster that was stopped on command; 0 for none.</summary>
+    /// <summary>The process id of the last postmaster that a command stopped; 0 for none.</summary>
     public int EndsOnCommand { get; private init; }
 
-    /// <summary>False when the end of this postmaster comes as a surprise, so that clients have to be paused.</summary>
+    /// <summary>False if the exit of this postmaster is unexpected, so that the poolers must be paused.</summary>
     public bool ExpectsEndOf(int postmaster) => StoppedFor is not null || StoppedByAgent || EndsOnCommand == postmaster;
 
     public ServerIntent Inherit(NodeMemory memory) => this with { Starting = memory.Starting, StoppedByAgent = memory.StoppedByAgent };
 
-    /// <summary>A round is complete. It ends <see cref="Starting"/> only if it began under it.</summary>
+    /// <summary>A round is complete. This clears <see cref="Starting"/> only if it was already set when the round began.</summary>
     public ServerIntent CompleteRound(ServerIntent began) => began.Starting ? this with { Starting = false } : this;
 
-    /// <summary>The agent stops the server, or takes charge of one that is down.</summary>
+    /// <summary>The agent stops the server, or takes responsibility for one that is down.</summary>
     public ServerIntent Stop() => this with { StoppedByAgent = true };
 
-    /// <summary>A job begins to bring the server up. If it fails after the first round, a later round may still try again.</summary>
+    /// <summary>A job begins to start the server. If it fails after the first round, a later round may still retry.</summary>
     public ServerIntent TakeCharge() => Starting ? Stop() : this;
 
     public ServerIntent Restart(int postmaster) => this with { StoppedByAgent = true, EndsOnCommand = postmaster };
 
     public ServerIntent Started() => this with { StoppedByAgent = false };
 
-    /// <summary>An operation stops the server; without <paramref name="postmaster"/>, it is found to have done so.</summary>
+    /// <summary>An operation stops the server. <paramref name="postmaster"/> is null if it had already done so.</summary>
     public ServerIntent StopFor(string operation, int? postmaster) =>
         this with { StoppedFor = operation, EndsOnCommand = postmaster ?? EndsOnCommand };
 
-    /// <summary>The server runs again, as the primary it was or as a standby.</summary>
+    /// <summary>The server is running again, as the primary or as a standby.</summary>
     public ServerIntent Settle() => this with { StoppedFor = null };
 
     /// <summary>
-    /// The operation cannot be settled any more: the agent decides as at its start. Does nothing once another operation has the server
-    /// stopped.
+    /// The operation can no longer be resolved, so the agent decides as it does at startup. Does nothing if another operation has stopped
+    /// the server since.
     /// </summary>
     public ServerIntent GiveUp(string operation) => StoppedFor == operation ? this with { StoppedFor = null, Starting = true } : this;
 }

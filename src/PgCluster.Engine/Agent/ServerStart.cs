@@ -3,17 +3,17 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>The jobs that start the server as it is. Neither has a timeout: recovery may take hours.</summary>
+/// <summary>The jobs that start the server without changing its data. Neither has a timeout, because recovery may take hours.</summary>
 internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
 {
-    /// <summary>Told whether the primary accepts connections, or has failed to start.</summary>
+    /// <summary>Called with true when the primary accepts connections, and with false when it has failed to start.</summary>
     public Action<bool>? OnPrimaryStartEnded { get; set; }
 
     /// <summary>
     /// Starts the primary under the leader lease, and steps down if that fails. <see cref="LeaderFitness"/> decides in each round whether
-    /// a standby should take over instead.
+    /// to fail over to a standby instead.
     /// </summary>
-    /// <param name="recovery">What the history says once the server is up; null for nothing.</param>
+    /// <param name="recovery">The text of the history entry that is written once the server is up; null for no entry.</param>
     public RunningJob AsPrimary(string? recovery, CancellationToken cancellationToken) =>
         node.Jobs.Start(JobKinds.Start, null, async (job, token) =>
         {
@@ -26,7 +26,7 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException or IOException or UnauthorizedAccessException)
             {
-                // An agent that ends leaves the server to its successor, and a step-down that is under way stops it.
+                // An agent that is stopping leaves the server to its successor, and a step-down in progress stops it anyway.
                 if (!cancellationToken.IsCancellationRequested && job.Cancellation is not { ByOperator: false })
                 {
                     await stepDown.RunInJobAsync($"PostgreSQL could not be restarted in place: {job.Cancellation?.Why ?? e.Message}");
@@ -58,7 +58,7 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (start.IsCompletedSuccessfully || !(start.IsCompleted || token.IsCancellationRequested))
             {
-                // Also when it is still replaying: from here on, a server that an operator stops stays down.
+                // This includes a standby that is still replaying. From now on, a server that an operator stops stays down.
                 node.Jobs.NoteStarted(job);
             }
 

@@ -4,15 +4,15 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>What one round has read from etcd.</summary>
-/// <param name="Generation">The store's generation when <paramref name="State"/> was read.</param>
-/// <param name="LeaderReport">The report of the leader; null when this node leads, no node does, or it has none.</param>
+/// <param name="Generation">The <see cref="IClusterStore.Generation"/> at which <paramref name="State"/> was read.</param>
+/// <param name="LeaderReport">The leader's report; null if this node is the leader, or there is no leader or no report.</param>
 /// <param name="WaitsFor">See <see cref="NodeContext.WaitsFor"/>.</param>
 internal sealed record StoreReading(ClusterState State, int Generation, NodeReport? LeaderReport, string? WaitsFor);
 
-/// <summary>Reads from etcd what a round decides by. It changes nothing, neither in etcd nor in the agent.</summary>
+/// <summary>Reads a round's input from etcd. It has no side effects on etcd or on the agent.</summary>
 internal static class SituationReader
 {
-    /// <param name="lastLeader">The leader of the previous round. As a rule it still leads, and its report needs no second request.</param>
+    /// <param name="lastLeader">The leader in the previous round. It usually still is, so its report is read in the same request.</param>
     public static async Task<StoreReading> ReadAsync(NodeContext node, string? lastLeader, CancellationToken cancellationToken)
     {
         var expected = lastLeader == node.Self.Name ? null : lastLeader;

@@ -4,17 +4,17 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Updates what the agent remembers from each round's probe and reading, and builds the input of <see cref="NodeRule"/>.</summary>
+/// <summary>Updates the agent's state from each round's probe and etcd read, and builds the input of <see cref="NodeRule"/>.</summary>
 internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, NodeFailsafe failsafe, AutomaticFailover failover)
 {
     // The members are read again whenever their watch reports a change or a gap.
     private volatile bool _membersDue = true;
 
-    /// <summary>The store as the last round has read it; null before the first.</summary>
+    /// <summary>The etcd state that the last round read; null before the first round.</summary>
     public ClusterState? State { get; private set; }
 
     /// <summary>
-    /// Time until the leader's silence means something new; null when no other node leads, or its silence proves nothing.
+    /// The time until the leader's silence reaches its next threshold; null if no other node is the leader, or its silence proves nothing.
     /// </summary>
     public TimeSpan? NextSilence { get; private set; }
 
@@ -74,7 +74,9 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         };
     }
 
-    /// <summary>Measures the silence of another leader. Returns the leader; null when there is none, or its guard has killed it.</summary>
+    /// <summary>
+    /// Measures another leader's silence. Returns the leader; null if there is none, or its watchdog has killed its server.
+    /// </summary>
     private LeaderRecord? TrackLeader(ClusterState state)
     {
         NextSilence = null;
@@ -91,7 +93,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         return killed == TimeSpan.Zero ? null : leader;
     }
 
-    /// <summary>Ends the round unless the cluster's nodes still are those this agent began with.</summary>
+    /// <summary>Aborts the round if the cluster's members have changed since this agent started.</summary>
     private async Task VerifyMembersAsync(CancellationToken cancellationToken)
     {
         if (!_membersDue)

@@ -4,10 +4,10 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Tests regularly that the server's disks take a write. SQL probes only read, so they succeed on a disk that hangs, is full or has
-/// become read-only. The write bypasses PostgreSQL: it leaves nothing in a database and causes no WAL.
+/// Tests regularly that the server's disks accept writes. SQL probes only read, so they succeed on a disk that hangs, is full or has become
+/// read-only. The write bypasses PostgreSQL, so it changes no database and generates no WAL.
 /// </summary>
-/// <param name="interval">Time between two writes, and how long one may take.</param>
+/// <param name="interval">The time between two writes, and the timeout of each.</param>
 internal sealed class WriteProbe(IDataDirectory directory, TimeSpan interval, TimeProvider time)
 {
     private readonly Lock _sync = new();
@@ -15,7 +15,7 @@ internal sealed class WriteProbe(IDataDirectory directory, TimeSpan interval, Ti
     private long _began;
     private string? _failure;
 
-    /// <summary>Why the disks take no write; null when they do, or no server runs.</summary>
+    /// <summary>Why writes fail; null if they succeed, or no server is running.</summary>
     public string? Fault
     {
         get
@@ -40,7 +40,7 @@ internal sealed class WriteProbe(IDataDirectory directory, TimeSpan interval, Ti
                 return;
             }
 
-            // A data directory without a server may be being replaced.
+            // Do not write while no server runs, because the data directory may be in the middle of being replaced.
             if (server.PostmasterPid == 0)
             {
                 (_write, _failure) = (null, null);

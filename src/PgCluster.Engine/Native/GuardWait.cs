@@ -5,19 +5,20 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Native;
 
 /// <summary>
-/// Waits until a suspended cluster's leader has taken its guard off: until then, whoever ends its agent ends PostgreSQL too.
+/// Waits until the leader of a cluster in maintenance mode has disarmed its watchdog. Until then, stopping the leader's agent would also
+/// kill PostgreSQL.
 /// </summary>
 internal static class GuardWait
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
-    // A leader whose agent is dead is gone after its lease; one that lives looks every second.
+    // If the leader's agent is dead, its lease expires. If it is alive, it runs a round every second.
     private static readonly TimeSpan BeyondTheLease = TimeSpan.FromSeconds(10);
 
-    /// <summary>Returns when no guard would end the leader's server, or when nobody leads.</summary>
+    /// <summary>Returns when the leader's watchdog is disarmed, or there is no leader.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StepTimeout"/>: the leader has not said so in time; the suspension stands. <see cref="Reason.PlanStale"/>: the
-    /// suspension has been ended meanwhile.
+    /// <see cref="Reason.StepTimeout"/>: the leader did not confirm in time; maintenance mode stays on. <see cref="Reason.PlanStale"/>:
+    /// maintenance mode was ended during the wait.
     /// </exception>
     public static async Task UntilOffAsync(
         IClusterStore store, ClusterConfig config, ClusterSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
@@ -30,7 +31,7 @@ internal static class GuardWait
             var entry = await store.GetAsync(StoreKeys.LastLeader, cancellationToken);
             var isOff = LastLeader.FromJson(entry?.Value) is { Unguarded: true } last && last.Term == leader.Term;
 
-            // A leader takes its guard off after it has said so: what it says next proves that it has.
+            // The leader disarms its watchdog only after it has recorded that, so its next write is the proof.
             if (isOff && saidAt != 0 && entry!.ModRevision > saidAt)
             {
                 return;

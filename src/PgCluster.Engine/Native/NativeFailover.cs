@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Native;
 
-/// <summary>The failover where the agents themselves move the primary.</summary>
+/// <summary>The planned or forced failover under the native manager, where the agents stop and promote the servers.</summary>
 internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest request) : FailoverOperation(cluster, request)
 {
     private static readonly TimeSpan BetweenLeaseChecks = TimeSpan.FromMilliseconds(50);
@@ -18,7 +18,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     {
         var cascading = Cascading(view, target, Plan.Forced);
 
-        // A primary that crashed has to be repaired first: its log may hold what the new primary does not have.
+        // A crashed primary is left out. It must be repaired first, because it may have WAL that the new primary lacks.
         string[] standbys =
             [
                 .. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby))
@@ -77,7 +77,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         string released;
         try
         {
-            // A decision left at Running would let a forgotten agent wait for its expiry.
+            // If the decision stayed Running, the old primary's agent would wait for the operation to expire.
             if (WasLocked && Promotion is null)
             {
                 await AbandonAsync(cancellationToken);
@@ -92,8 +92,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     }
 
     /// <summary>
-    /// The standbys that may leave the primary before it goes: those whose leaving makes no commit wait, because the target alone satisfies
-    /// the policy. Nobody waits for one that is out of service.
+    /// The standbys that can be repointed to the target before the primary stops. That is safe only if the target alone satisfies the
+    /// synchronous policy, so that no commit blocks. Nodes that are out of service are skipped.
     /// </summary>
     private static string[] Cascading(ClusterView view, string target, bool forced)
     {
@@ -114,7 +114,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     }
 
     /// <summary>
-    /// The leader's agent reads the announced operation. It keeps a server that has begun to serve again, and this step then fails.
+    /// Waits for the leader's agent to act on the recorded operation. If its server has started serving clients again, the agent keeps it
+    /// running, and this step fails.
     /// </summary>
     private async Task<string> UntilFencedAsync(CancellationToken cancellationToken)
     {
@@ -154,7 +155,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             };
         }
 
-        // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
+        // Since the plan was created, the old primary may have run again and acknowledged commits that only another standby has.
         if (Plan.Forced && !Request.AllowDataLoss
             && await new DataLossCheck(Store, Peers, Config, Time, Target.Name)
                 .FindRiskAsync(await target, Plan.From, cancellationToken) is { } risk)
@@ -194,12 +195,12 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         }
         catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost)
         {
-            // The agent answers with these reasons only when etcd has refused the decision.
+            // The agent returns these reasons only if the decision was not written, so an undo is safe.
             throw e.AsUndoSafe();
         }
         catch (Exception e)
         {
-            // Whether the agent decided before it went silent is not known. Deciding for the old primary settles it either way.
+            // The agent may or may not have written the decision. An attempt to abandon the operation settles that either way.
             using var budget = new CancellationTokenSource(Options.LockTimeout, Time);
             if (await AbandonAsync(budget.Token))
             {
@@ -223,7 +224,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         }
     }
 
-    /// <summary>Decides for the old primary. False when the target was decided for already.</summary>
+    /// <summary>Decides in favor of the old primary. Returns false if the target has already won the decision.</summary>
     private async Task<bool> AbandonAsync(CancellationToken cancellationToken)
     {
         var decision = await DecisionLog.DecideAsync(Store, Plan.Id, DecisionState.Abandoned, 0, [], cancellationToken);
@@ -233,7 +234,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     private async Task<string> CascadeAsync(string[] nodes, CancellationToken cancellationToken)
     {
-        // It only makes the gap shorter: a standby that cannot cascade soon follows after the promotion like any other.
+        // This is only an optimization. A standby that cannot cascade quickly is repointed after the promotion, like any other.
         using var budget = new TimeLimit(Options.FollowTimeout / 6, Time, cancellationToken);
         try
         {
@@ -257,7 +258,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             }
             catch (PgClusterException e) when (e.Reason == Reason.AgentUnreachable)
             {
-                // Whoever took a node out of service may have switched it off since the plan was made.
+                // A node that is out of service may have been shut down since the plan was created.
                 if (!(await NodeSuspensions.ReadAsync(Store, cancellationToken)).TryGetValue(name, out var suspension))
                 {
                     throw;

@@ -6,8 +6,8 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Engine.Native;
 
 /// <summary>
-/// Decides whether the agents may run a failover, and to which node. Pure: everything it knows is in the view. The failover is planned
-/// while a primary runs, and forced otherwise.
+/// Decides whether a failover may run, and to which node. It is a pure function of the view. The failover is planned if a primary is
+/// running, and forced otherwise.
 /// </summary>
 internal static class NativeFailoverChecks
 {

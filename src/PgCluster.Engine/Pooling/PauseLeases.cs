@@ -4,14 +4,15 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// Holds the pauses of one pooler as leases. Each ends by itself: at its expiry, measured from the receipt of its request; when it could
-/// not be reached; when its caller went away while it was being reached; when this process ends. Whatever ends it, the resume is tried
-/// until it works, for as long as the process lives: nobody may be left waiting. One long file on purpose: every way into and out of a
-/// pause changes the same hold under the same lock, and can only be checked against the others.
+/// Holds the pauses of one pooler as leases. A pause ends automatically when it expires (counted from the receipt of its request), when it
+/// cannot be completed, when its caller disconnects before it is complete, and when this process exits. The resume is retried for as long
+/// as the process runs, so that no client is left waiting.
+/// This is one long file on purpose: every path into and out of a pause changes the same state under the same lock, and can only be
+/// reviewed together with the others.
 /// </summary>
 /// <param name="pooler">The pooler's name, for leases and messages.</param>
-/// <param name="console">Its console; the caller disposes it, after this keeper.</param>
-/// <param name="timeProvider">Clock of leases.</param>
+/// <param name="console">The pooler's admin console. The caller disposes it, after this object.</param>
+/// <param name="timeProvider">The clock for leases.</param>
 /// <param name="logger">Where every pause, resume and expiry is logged.</param>
 internal sealed class PauseLeases(
     string pooler, IPoolerConsole console, TimeProvider timeProvider, ILogger<PauseLeases> logger) : IAsyncDisposable
@@ -27,12 +28,12 @@ internal sealed class PauseLeases(
     private static readonly TimeSpan ShutdownBudget = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(10);
 
-    // Two agents ask for the pause of one takeover, one right after the other.
+    // During an automatic failover, two agents request the same pause in quick succession. The second request needs no new PAUSE.
     private static readonly TimeSpan SurelyPaused = TimeSpan.FromSeconds(1);
 
     private readonly Lock _sync = new();
 
-    // One command at a time: a resume must come after the pause that it ends, never beside it.
+    // One console command at a time, so that a resume always follows the pause that it ends.
     private readonly SemaphoreSlim _commands = new(1, 1);
     private readonly CancellationTokenSource _givenUp = new();
     private readonly Queue<string> _finished = new();
@@ -42,12 +43,11 @@ internal sealed class PauseLeases(
     private bool _disposed;
 
     /// <summary>
-    /// Called when clients begin to wait and when they are served again; on no particular thread, and never awaited: a pause waits for
-    /// nobody.
+    /// Called when the pooler has been paused or resumed. It runs on any thread, and must not block, because it would delay the pause.
     /// </summary>
     public Action? Changed { get; set; }
 
-    /// <summary>What is held now.</summary>
+    /// <summary>The current state of the pause.</summary>
     public PauseStatus Status
     {
         get
@@ -61,12 +61,12 @@ internal sealed class PauseLeases(
         }
     }
 
-    /// <summary>Pauses the pooler, or extends the pause of the same id: the newest request's expiry counts.</summary>
-    /// <param name="id">The token of the pause: who has it may extend it or end it.</param>
-    /// <param name="holder">Who asks, in words.</param>
+    /// <summary>Pauses the pooler, or extends the pause with the same id. The expiry of the newest request applies.</summary>
+    /// <param name="id">The token that allows a caller to extend or end the pause.</param>
+    /// <param name="holder">A description of the caller.</param>
     /// <param name="timeout">How long the pooler may take to reach the paused state.</param>
-    /// <param name="expiry">After this time from now it is resumed whatever happens. More than zero.</param>
-    /// <param name="cancellationToken">The caller: when it is gone before the pause is reached, the pause is lifted.</param>
+    /// <param name="expiry">The pooler is always resumed after this time. Must be greater than zero.</param>
+    /// <param name="cancellationToken">If it is cancelled before the pause is complete, the pooler is resumed.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PauseTimeout"/>; <see cref="Reason.LockHeld"/>, naming the holder of another pause;
     /// <see cref="Reason.PoolerUnreachable"/>; <see cref="Reason.Cancelled"/> when a resume or the expiry came first;
@@ -85,13 +85,13 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// Ends a pause. True when there was one; of one that has ended already, false. When the pooler does not do it, the first
-    /// error comes out and the attempts go on.
+    /// Ends a pause. Returns false if there was none. If the pooler fails to resume, the first error is thrown and retries continue in the
+    /// background.
     /// </summary>
-    /// <param name="id">The pause's id; null ends whatever there is, a pause that somebody else made on the pooler itself included.</param>
-    /// <param name="cancellationToken">Ends the wait, not the resume.</param>
+    /// <param name="id">The pause's id; null ends any pause, including one issued directly on the admin console.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the resume.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.LockHeld"/> when the pause is another's; <see cref="Reason.PoolerUnreachable"/>.
+    /// <see cref="Reason.LockHeld"/> if the pause has another id; <see cref="Reason.PoolerUnreachable"/>.
     /// </exception>
     public async Task<bool> ResumeAsync(string? id, CancellationToken cancellationToken)
     {
@@ -124,8 +124,8 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// As <see cref="ResumeAsync"/>, for good: a pause of this id is refused from now on. A request of it may be on its way still, and
-    /// nobody would end that one.
+    /// Like <see cref="ResumeAsync"/>, and refuses later pauses with this id. Such a request may still be in flight, and no caller would
+    /// end it.
     /// </summary>
     public Task<bool> FinishAsync(string id, CancellationToken cancellationToken)
     {
@@ -146,8 +146,8 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// Drops all connections of these databases, clients included. False, and nothing is done, while there is a pause: its clients have
-    /// been waiting for its end.
+    /// Drops all client and server connections of these databases. Returns false and does nothing during a pause, whose clients are waiting
+    /// to be served.
     /// </summary>
     public Task<bool> KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken) => CommandAsync(
         async token =>
@@ -166,9 +166,9 @@ internal sealed class PauseLeases(
         },
         cancellationToken);
 
-    /// <summary>Does something that must not meet a pause: one that is asked for meanwhile waits for its end.</summary>
-    /// <param name="work">What; it has to end by itself, and soon.</param>
-    /// <param name="cancellationToken">Ends the wait before it begins.</param>
+    /// <summary>Runs work that must not overlap a pause. A pause that is requested meanwhile waits for it.</summary>
+    /// <param name="work">The work. It must finish quickly, without being cancelled.</param>
+    /// <param name="cancellationToken">Cancels only the wait before the work starts.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>, naming the holder of a pause.</exception>
     public async Task<T> WhileServingAsync<T>(Func<Task<T>> work, CancellationToken cancellationToken)
     {
@@ -177,7 +177,7 @@ internal sealed class PauseLeases(
         {
             lock (_sync)
             {
-                // A pause that only begins waits for this turn.
+                // A pause that has only been requested waits until this work is done.
                 if (_hold is { Reached: true } or { Ending: not null })
                 {
                     throw HeldByAnother(_hold);
@@ -193,8 +193,8 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// At the start of a process: resumes what a killed predecessor left paused, trying until the pooler answers. Does nothing once this
-    /// keeper holds a pause, whose end resumes everything.
+    /// Called at startup. Resumes a pause that a killed predecessor left behind, and retries until the pooler responds. Does nothing once
+    /// this controller holds a pause, because the end of that pause resumes everything.
     /// </summary>
     public async Task RecoverAsync(CancellationToken cancellationToken)
     {
@@ -243,8 +243,8 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>
-    /// For another process that goes on with this pooler: waits until a pause that was begun is reached or over, and says what is held.
-    /// From here on this keeper tells the pooler nothing, not even when a pause expires; requests wait for <see cref="TakeBack"/>.
+    /// Prepares a handoff to a successor. Waits until a pending pause is complete or has ended, and returns the state. From then on this
+    /// controller sends no command to the pooler, even if a pause expires, and requests wait for <see cref="TakeBack"/>.
     /// </summary>
     public async Task<KeptPause> GiveAwayAsync(CancellationToken cancellationToken)
     {
@@ -270,10 +270,7 @@ internal sealed class PauseLeases(
         }
     }
 
-    /// <summary>
-    /// The other process did not come to it: this keeper, if it was given away, goes on as before. A pause that has expired meanwhile ends
-    /// now.
-    /// </summary>
+    /// <summary>Cancels a handoff after the successor has failed. A pause that has expired in the meantime ends now.</summary>
     public void TakeBack()
     {
         lock (_sync)
@@ -293,7 +290,7 @@ internal sealed class PauseLeases(
         _commands.Release();
     }
 
-    /// <summary>Goes on with what another process's keeper gave away, before anything is asked of this one.</summary>
+    /// <summary>Restores the state that a predecessor handed off. Call it before serving any request.</summary>
     public void GoOnWith(KeptPause kept)
     {
         lock (_sync)
@@ -314,7 +311,7 @@ internal sealed class PauseLeases(
         }
     }
 
-    /// <summary>Resumes what is held, within ten seconds, unless it was given away. Later requests are refused.</summary>
+    /// <summary>Resumes the pooler within ten seconds, unless it was handed off. Later requests are refused.</summary>
     public async ValueTask DisposeAsync()
     {
         Ending? ending = null;
@@ -429,7 +426,7 @@ internal sealed class PauseLeases(
             }
         }
 
-        // Who extends a pause and goes away meanwhile must not take it from those who rely on it.
+        // If a caller extends a pause and then disconnects, the pause must stay for the callers that rely on it.
         return isFresh ? hold.Lease
             : extends
             ? await ReachAsync(hold, holder, timeout, budget.Token, CancellationToken.None)
@@ -487,7 +484,7 @@ internal sealed class PauseLeases(
 
         PoolingLog.PauseFailed(logger, pooler, holder, hold.Lease.Id, failure.Message);
 
-        // The answer says that nobody is left paused, so it comes after the resume; when that fails it goes on behind.
+        // The error promises that the pooler is not paused, so wait for the first attempt to resume. Retries continue in the background.
         await ((Task)ending.FirstAttempt).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         caller.ThrowIfCancellationRequested();
         if (abortedBefore)
@@ -507,7 +504,7 @@ internal sealed class PauseLeases(
                 Reason.PoolerUnreachable, $"could not pause pooler {pooler}: {failure.Message}", failure) { Target = pooler };
     }
 
-    /// <summary>Sets the expiry of the hold's newest request; the ones before it become stale. Needs the lock.</summary>
+    /// <summary>Sets the expiry timer for the newest request, and invalidates earlier timers. Requires the lock.</summary>
     private void Arm(Hold hold, TimeSpan expiry, long received)
     {
         var generation = Disarm(hold);
@@ -516,14 +513,14 @@ internal sealed class PauseLeases(
             _ => OnExpiry(hold, generation), null, left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Sets the expiry by the clock of the lease, which may have been another process's. Needs the lock.</summary>
+    /// <summary>Sets the expiry timer from the lease's wall-clock time, which another process may have set. Requires the lock.</summary>
     private void ArmUntil(Hold hold)
     {
         var left = hold.Lease.ExpiresAt - timeProvider.GetUtcNow();
         Arm(hold, left, timeProvider.GetTimestamp());
     }
 
-    /// <summary>Takes the expiry away; one that is on its way is stale. Needs the lock.</summary>
+    /// <summary>Stops the expiry timer, and invalidates a callback that is already queued. Requires the lock.</summary>
     private static int Disarm(Hold hold)
     {
         hold.Timer?.Dispose();
@@ -535,7 +532,7 @@ internal sealed class PauseLeases(
     {
         lock (_sync)
         {
-            // A timer that was on its way when its pause ended or was extended must not end the one after it.
+            // A timer that fired just as its pause ended or was extended must not end the next pause.
             if (_hold != hold || hold.Generation != generation || hold.Ending is not null)
             {
                 PoolingLog.StaleExpiry(logger, pooler, hold.Lease.Id);
@@ -547,7 +544,7 @@ internal sealed class PauseLeases(
         }
     }
 
-    /// <summary>Begins the end of a hold, once. Needs the lock.</summary>
+    /// <summary>Starts the resume, unless it has already started. Requires the lock.</summary>
     private Ending BeginEnd(Hold hold, string cause)
     {
         if (hold.Ending is { } ending)
@@ -579,7 +576,7 @@ internal sealed class PauseLeases(
             }
             catch (Exception exception)
             {
-                // Any error: an unforeseen one must not leave clients waiting either.
+                // Catch everything: an unexpected error must not leave clients waiting either.
                 lock (_sync)
                 {
                     hold.ResumeError = exception.Message;
@@ -668,7 +665,7 @@ internal sealed class PauseLeases(
 
         public bool Reached { get; set; }
 
-        /// <summary>Timestamp since when it is reached.</summary>
+        /// <summary>The timestamp at which the pause became complete.</summary>
         public long ReachedAt { get; set; }
 
         public string? ResumeError { get; set; }
@@ -688,10 +685,10 @@ internal sealed class PauseLeases(
 
         public string Cause { get; } = cause;
 
-        /// <summary>Ends with the pooler resumed, or the keeper gone.</summary>
+        /// <summary>Completes when the pooler is resumed, or the controller has stopped.</summary>
         public Task Done { get; private set; } = Task.CompletedTask;
 
-        /// <summary>Ends with the first attempt, in its error if it had one.</summary>
+        /// <summary>Completes after the first attempt, and throws its error if it failed.</summary>
         public Task FirstAttempt => ThrowIfFailedAsync();
 
         public void Run(Task done) => Done = done;

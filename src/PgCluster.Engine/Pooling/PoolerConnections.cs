@@ -5,23 +5,23 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// Keeps an agent in touch with the keeper of every pooler, and knows who they are. A takeover pauses them all, perhaps months after
-/// anybody last spoke to one: until the pause is there clients fail, so it must wait neither for the store nor for a connection and its
-/// handshake, nor for code that has not run yet on either side.
+/// Keeps an agent's list of poolers current, and its connections to their controllers warm. An automatic failover may come after months
+/// without any request, and clients get errors until the poolers are paused. So the pause must not wait for etcd, for a connection
+/// handshake, or for code that runs for the first time on either side.
 /// </summary>
 internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    // Well below the minute after which a connection that nobody uses is closed.
+    // Well below one minute, after which an idle connection is closed.
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan Retry = TimeSpan.FromSeconds(5);
 
     private PoolerGroup? _known;
 
-    /// <summary>The poolers that lead to this cluster, as of a moment ago; read when nobody has looked yet.</summary>
+    /// <summary>The cached poolers of this cluster. Reads etcd only if nothing is cached yet.</summary>
     public async ValueTask<PoolerGroup> FindAsync(CancellationToken cancellationToken) =>
         Volatile.Read(ref _known) ?? await ReadAsync(cancellationToken);
 
-    /// <summary>The poolers that lead to this cluster: none while clients are led to another database.</summary>
+    /// <summary>The poolers that point to this cluster. There are none while clients are redirected to another cluster.</summary>
     public async Task<PoolerGroup> ReadAsync(CancellationToken cancellationToken)
     {
         var redirect = await store.GetRedirectAsync(cancellationToken);
@@ -30,9 +30,7 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
             : await PoolerGroup.FindAsync(store, peers, config, cancellationToken);
     }
 
-    /// <summary>
-    /// Looks and speaks to all of them again and again, until the token ends it. Who does not answer is spoken to again sooner.
-    /// </summary>
+    /// <summary>Refreshes the list and contacts every controller periodically, until cancelled. Retries sooner after a failure.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
@@ -47,7 +45,7 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {
-                // Who cannot be reached is left out by a pause too.
+                // Ignored: a pause skips unreachable poolers too.
             }
 
             await Task.Delay(time.OnBeat(isPrepared ? Interval : Retry), time, cancellationToken)

@@ -6,18 +6,18 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// Keeps one pooler pointed to where the store says, the primary as a rule: renders its configuration, reloads it, and confirms what it
-/// says afterwards, because PgBouncer before 1.25 answers a RELOAD of a broken file as it does a good one. What fails is tried again for
-/// ever; a newer value takes the place of an older one at once. Keys that are gone or unreadable change nothing: the old state stays.
+/// Keeps one pooler pointed to the target in etcd, usually the primary. It renders the configuration, reloads it, and verifies the result,
+/// because PgBouncer before 1.25 reports success for a RELOAD of an invalid file. Failures are retried forever, and a newer target replaces
+/// an older one immediately. Missing or unreadable keys leave the pooler unchanged.
 /// </summary>
 internal sealed class PoolerFollower(
     string pooler, IPoolerConsole console, IPoolerConfig config, PoolerFollowerOptions options, TimeProvider timeProvider,
     ILogger<PoolerFollower> logger)
 {
-    // What every server has and tools connect to: it goes along.
+    // Every server has this database and tools connect to it, so it may be repointed together with the moved one.
     private const string MaintenanceDatabase = "postgres";
 
-    // PgBouncer may be starting or restarting: its absence is an error only when it lasts.
+    // PgBouncer may be starting or restarting. Its absence is logged as an error only after this time.
     private static readonly TimeSpan StartupGrace = TimeSpan.FromMinutes(1);
 
     private readonly Lock _sync = new();
@@ -28,7 +28,7 @@ internal sealed class PoolerFollower(
     /// <summary>Called after every change of <see cref="State"/>.</summary>
     public Action Changed { private get; init; } = () => { };
 
-    /// <summary>How far it is.</summary>
+    /// <summary>The current progress.</summary>
     public PoolerFollowerState State
     {
         get
@@ -41,11 +41,11 @@ internal sealed class PoolerFollower(
     }
 
     /// <summary>
-    /// Follows until the token ends, or until the values end and the last one is applied. An exception of <paramref name="values"/> comes
-    /// out.
+    /// Runs until cancelled, or until <paramref name="values"/> ends and its last value is applied. An exception of
+    /// <paramref name="values"/> is rethrown.
     /// </summary>
-    /// <param name="values">What the store says, newest last: see <see cref="KeyedValueOperators.AsWantedTargets"/>.</param>
-    /// <param name="cancellationToken">Ends it; that is no error.</param>
+    /// <param name="values">The targets from etcd, oldest first: see <see cref="KeyedValueOperators.AsWantedTargets"/>.</param>
+    /// <param name="cancellationToken">Stops the loop without an exception.</param>
     public async Task RunAsync(IAsyncEnumerable<WantedTarget> values, CancellationToken cancellationToken)
     {
         var newest = Channel.CreateBounded<WantedTarget>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
@@ -63,7 +63,7 @@ internal sealed class PoolerFollower(
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // Asked to end.
+            // A normal stop.
         }
         finally
         {
@@ -133,7 +133,7 @@ internal sealed class PoolerFollower(
         }
     }
 
-    /// <summary>True when a newer value is there before the other task is done. Values that have ended never bring a newer one.</summary>
+    /// <summary>True if a newer value arrives before the other task completes. The end of the values does not count.</summary>
     private static async Task<bool> WhenNewerAsync(Task<bool> newer, Task other)
     {
         if (await Task.WhenAny(newer, other) == newer && newer.IsCompletedSuccessfully && await newer)
@@ -190,7 +190,7 @@ internal sealed class PoolerFollower(
                 Objection = objection,
             });
 
-            // Until it has read all of it: whoever corrects the template does not have to tell us.
+            // Retry until PgBouncer has loaded the whole file, so that a corrected template is picked up automatically.
             return complaint is null;
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -220,11 +220,11 @@ internal sealed class PoolerFollower(
         return false;
     }
 
-    /// <summary>Why an announced redirect could not be followed, found out before anybody depends on it; null when it could.</summary>
+    /// <summary>Validates a pending redirect before the cutover depends on it. Returns why it would fail; null if it would work.</summary>
     private async Task<string?> RehearseAsync(
         Redirect announced, IReadOnlyList<PoolerDatabase> databases, CancellationToken cancellationToken)
     {
-        // A pooler leads to one server: the clients of another application would find themselves where their database is not.
+        // A pooler points to one server, so another application's clients would be sent to a server that lacks their database.
         var others = databases
             .Where(d => !d.IsConsole && d.Database != announced.SourceDatabase && d.Database != MaintenanceDatabase)
             .Select(d => d.Name)
@@ -255,20 +255,20 @@ internal sealed class PoolerFollower(
     }
 }
 
-/// <summary>How a pooler follows the primary.</summary>
+/// <summary>The timing of <see cref="PoolerFollower"/>.</summary>
 internal sealed record PoolerFollowerOptions
 {
-    /// <summary>Budget of one attempt: render, reload and confirm.</summary>
+    /// <summary>The timeout of one attempt: render, reload and verify.</summary>
     public TimeSpan PoolerTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Time from a failed attempt to the next.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Time between two looks at what the pooler points to.</summary>
+    /// <summary>The time between two checks of where the pooler points.</summary>
     public TimeSpan ConfirmInterval { get; init; } = TimeSpan.FromMilliseconds(2);
 }
 
-/// <summary>How far a pooler has followed what the store says.</summary>
+/// <summary>How far a pooler has applied the target in etcd.</summary>
 internal sealed record PoolerFollowerState
 {
     /// <summary>What the pooler was last confirmed to point to; null before the first time.</summary>
@@ -283,17 +283,17 @@ internal sealed record PoolerFollowerState
     /// <summary>The newest revision seen, applied or not.</summary>
     public long SeenRevision { get; init; }
 
-    /// <summary>The announced run whose redirect was tried on paper; null when none is announced.</summary>
+    /// <summary>The database move whose pending redirect was validated; null if none is pending.</summary>
     public Guid? Rehearsed { get; init; }
 
-    /// <summary>Why that redirect could not be followed; null when it could.</summary>
+    /// <summary>Why that redirect would fail; null if it would work.</summary>
     public string? Objection { get; init; }
 
     /// <summary>
-    /// What PgBouncer says of a configuration that it has not read to its end, though it leads where it should; null for nothing.
+    /// PgBouncer's error for a configuration that it loaded only in part, although it points to the right server; null for none.
     /// </summary>
     public string? Complaint { get; init; }
 
-    /// <summary>Why the newest revision is not applied; null when it is, or is on its way.</summary>
+    /// <summary>Why the newest revision is not applied; null if it is applied or in progress.</summary>
     public string? LastError { get; init; }
 }

@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pooling;
 
-/// <summary>The poolers of a cluster by name, and what is done to several of them at once through their keepers.</summary>
+/// <summary>The poolers of a cluster, and commands that are sent to several of their controllers concurrently.</summary>
 internal sealed class PoolerGroup
 {
     private readonly IClusterPeers _peers;
@@ -23,7 +23,7 @@ internal sealed class PoolerGroup
     /// <summary>No pooler at all.</summary>
     public static PoolerGroup None(IClusterPeers peers) => new(peers, new Dictionary<string, string>());
 
-    /// <summary>Those of the configuration and those that registered themselves, whose word counts.</summary>
+    /// <summary>Finds the configured and the registered poolers. A registration overrides the configuration.</summary>
     public static async Task<PoolerGroup> FindAsync(
         IClusterStore store, IClusterPeers peers, ClusterConfig config, CancellationToken cancellationToken)
     {
@@ -34,14 +34,14 @@ internal sealed class PoolerGroup
             .GroupBy(p => p.Name, StringComparer.Ordinal).ToDictionary(g => g.Key, g => g.Last().Keeper, StringComparer.Ordinal));
     }
 
-    /// <summary>The keeper of one.</summary>
+    /// <summary>The controller of one pooler.</summary>
     public IPoolerAgent Keeper(string pooler) =>
         _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
             Reason.PoolerNotFound, $"pooler {pooler} does not exist") { Target = pooler });
 
     /// <summary>
-    /// Has their keepers open what a pause needs, so that no pooler's clients wait for that at another one. False when one could not: its
-    /// pause will say why.
+    /// Has the controllers open the connections for a pause in advance, so that the clients of one pooler do not wait while another
+    /// controller connects. Returns false if one failed; its pause will report the cause.
     /// </summary>
     public async Task<bool> PreparePauseAsync(IEnumerable<string> poolers, CancellationToken cancellationToken)
     {
@@ -50,13 +50,13 @@ internal sealed class PoolerGroup
         return all.IsCompletedSuccessfully;
     }
 
-    /// <summary>Pauses them under leases of that id, within the budgets of a failover.</summary>
+    /// <summary>Pauses the poolers under this lease id, with failover.pause_timeout and failover.pause_expiry.</summary>
     public Task PauseAsync(
         IReadOnlyCollection<string> poolers, string leaseId, string holder, FailoverConfig options, CancellationToken cancellationToken) =>
         AtOnce.EachAsync(
             poolers, name => Keeper(name).PauseAsync(leaseId, holder, options.PauseTimeout, options.PauseExpiry, cancellationToken));
 
-    /// <summary>The same for a primary that is gone, whose transactions may never end. Returns the poolers that have not paused.</summary>
+    /// <summary>Pauses the poolers for a failed primary, whose transactions may never finish. Returns those that timed out.</summary>
     public Task<IReadOnlyList<string>> TryPauseAsync(
         IReadOnlyCollection<string> poolers, string leaseId, string holder, FailoverConfig options, CancellationToken cancellationToken) =>
         WhichAsync(poolers, async name =>
@@ -72,11 +72,11 @@ internal sealed class PoolerGroup
             }
         });
 
-    /// <summary>Ends the pauses of that id, and says of how many poolers. A pause of somebody else stays.</summary>
+    /// <summary>Ends the pauses with this id, and describes the result. Pauses with other ids remain.</summary>
     public async Task<string> ResumeAsync(IReadOnlyCollection<string> poolers, string leaseId, CancellationToken cancellationToken) =>
         Describe(poolers.Count, await WhichAsync(poolers, async name => !await ResumeAsync(name, leaseId, cancellationToken)));
 
-    /// <summary>Ends the pause of that id; false when the pooler is in one of somebody else.</summary>
+    /// <summary>Ends the pause with this id. Returns false if the pooler has a pause with another id.</summary>
     public async Task<bool> ResumeAsync(string pooler, string leaseId, CancellationToken cancellationToken)
     {
         try
@@ -95,8 +95,8 @@ internal sealed class PoolerGroup
         $"{poolers - others.Count} poolers{(others.Count > 0 ? $" (still paused by another caller: {string.Join(", ", others)})" : "")}";
 
     /// <summary>
-    /// Refuses a plan whose step does not pause a pooler that serves clients now: they would lose their sessions. One that does not say so
-    /// in half of the time of a look is left out, as it was by the plan.
+    /// Refuses a plan that omits a pooler which is now serving clients, because they would lose their sessions. A pooler that does not
+    /// respond within half of failover.health_check_timeout is ignored, as it was by the plan.
     /// </summary>
     public async Task RefuseUnplannedAsync(
         IEnumerable<string> planned, FailoverConfig options, TimeProvider time, CancellationToken cancellationToken)
@@ -125,7 +125,7 @@ internal sealed class PoolerGroup
         }
     }
 
-    /// <summary>Returns when each pooler itself says that it leads there; with the names of those whose keeper cannot tell.</summary>
+    /// <summary>Waits until each pooler confirms that it points to the target. Returns those whose controller cannot check that.</summary>
     public Task<IReadOnlyList<string>> ConfirmTargetAsync(
         IReadOnlyCollection<string> poolers, PoolerTarget target, CancellationToken cancellationToken) =>
         WhichAsync(poolers, async name => !await Keeper(name).ConfirmTargetAsync(target, cancellationToken));

@@ -4,22 +4,22 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pooling;
 
-/// <summary>Looks at one pooler and says what it is doing, as a row; a pooler that does not answer is a row too.</summary>
-/// <param name="identity">What is configured of the pooler.</param>
+/// <summary>Probes one pooler and describes it as a <see cref="PoolerInfo"/>, also when it does not respond.</summary>
+/// <param name="identity">The pooler's configured properties.</param>
 /// <param name="console">Its console.</param>
-/// <param name="keeper">Who keeps its pauses.</param>
+/// <param name="keeper">The pauses that its controller holds.</param>
 /// <param name="timeout">How long the console may take.</param>
 /// <param name="timeProvider">Clock of the timeout.</param>
 internal sealed class PoolerProbe(
     PoolerIdentity identity, IPoolerConsole console, PauseLeases keeper, TimeSpan timeout, TimeProvider timeProvider)
 {
-    /// <summary>What to do about several processes behind one port.</summary>
+    /// <summary>The remedy for several PgBouncer processes that share one port.</summary>
     public const string OwnSocket = "add a [[poolers]] entry with its own socket_directory for each process";
 
     private readonly PoolerIdentity _identity = identity;
     private readonly IPoolerConsole _console = console;
 
-    /// <summary>Asks the console. Only the token's end is an exception.</summary>
+    /// <summary>Queries the admin console. Throws only on cancellation.</summary>
     public async Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit(timeout, timeProvider, cancellationToken);
@@ -40,7 +40,7 @@ internal sealed class PoolerProbe(
         }
     }
 
-    /// <summary>The row of a pooler that answered.</summary>
+    /// <summary>Describes a pooler that responded.</summary>
     internal static PoolerInfo Describe(PoolerIdentity identity, PoolerSight sight, PauseStatus pause)
     {
         if (sight.IsEnding)
@@ -57,7 +57,7 @@ internal sealed class PoolerProbe(
         var served = sight.Databases.Where(database => !database.IsConsole).ToList();
         var paused = served.Count(database => database.Paused);
 
-        // A pause that somebody else made counts: what matters to a client is that it waits.
+        // A pause issued on the admin console counts too, because clients wait either way.
         var state = pause.State != PoolerState.Active ? pause.State
             : paused > 0 || sight.IsPaused ? PoolerState.Paused
             : PoolerState.Active;
@@ -129,6 +129,6 @@ internal sealed class PoolerProbe(
 /// <summary>What a pooler is called and where it is: the part of <see cref="PoolerInfo"/> that is configured, not observed.</summary>
 /// <param name="Host">Host name or address its clients connect to.</param>
 /// <param name="Port">TCP port its clients connect to.</param>
-/// <param name="Node">The PostgreSQL node it stands beside; null for an application host's.</param>
-/// <param name="Keeper">host:port of the process that keeps its pauses.</param>
+/// <param name="Node">The PostgreSQL node on the same host; null on an application host.</param>
+/// <param name="Keeper">The host:port of its controller.</param>
 internal sealed record PoolerIdentity(string Cluster, string Name, string Host, int Port, string? Node, string Keeper);

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Engine.Pooling;
 
-/// <summary>Log messages of pauses (2000), of followers (2020) and of key streams (2040). Ids are stable.</summary>
+/// <summary>Log messages about pauses, repointing and etcd watches. The ids are stable.</summary>
 internal static partial class PoolingLog
 {
     [LoggerMessage(2000, LogLevel.Information, "Pooler {Pooler} paused by {Holder} until {ExpiresAt:o} (lease {Lease})")]

@@ -5,8 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// The keys that say where poolers lead, followed: what each is now, then every change, by a watch with a poll as safety net. Errors of the
-/// store are logged and outlived.
+/// Streams the etcd keys that say where poolers point: the current values, then every change. It uses a watch, with polling as a fallback.
+/// etcd errors are logged and retried.
 /// </summary>
 internal sealed class PrimaryKeyStream(
     IClusterStore store, IReadOnlyList<string> keys, TimeSpan pollInterval, TimeSpan getTimeout, TimeProvider time,
@@ -15,8 +15,7 @@ internal sealed class PrimaryKeyStream(
     private static readonly TimeSpan WatchRetry = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Of each key the value of now (null when it is absent), then each newer one, in order of revision. Ends, without an exception, with
-    /// the token.
+    /// Yields each key's current value (null if absent), then each newer one, in revision order. Ends without an exception when cancelled.
     /// </summary>
     public IAsyncEnumerable<KeyedValue> ReadAllAsync(CancellationToken cancellationToken)
     {

@@ -6,9 +6,9 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// The pause of all poolers while a primary that is gone is being replaced: clients wait instead of failing. Begun by the first who knows,
-/// ended by whoever takes over: both know the lost leader's term, which makes the lease's id. A pooler that cannot be reached is left out,
-/// and each pause ends by itself.
+/// The pause of all poolers while a failed primary is replaced, so that clients wait instead of getting errors. The first agent that
+/// notices the failure begins it, and the new leader ends it. Both derive the lease id from the lost leader's term. Unreachable poolers are
+/// skipped, and each pause expires automatically.
 /// </summary>
 internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig config, TimeProvider time, string lostTerm, string holder)
 {
@@ -17,36 +17,35 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     private readonly string _leaseId = LeaseOf(lostTerm);
     private Task<IReadOnlyList<Pause>> _pauses = Task.FromResult<IReadOnlyList<Pause>>([]);
 
-    /// <summary>The id of the pauses for the end of a term.</summary>
+    /// <summary>The lease id of the pause for a lost term.</summary>
     public static string LeaseOf(string term) => Prefix + term;
 
     public static bool Is(string leaseId) => leaseId.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>
-    /// Whether the end of one pause is also the end of another: of that for an earlier term, which sorts before. A leader may come back and
-    /// go again before anybody has ended the pause for its first loss, and whoever takes over knows only the last term.
+    /// Whether ending one pause also ends another, which is true for the pause of an earlier term (term ids sort by time). A leader may
+    /// return and fail again before its first pause has ended, and the new leader knows only the last term.
     /// </summary>
     public static bool EndsAlso(string ended, string held) =>
         Is(ended) && Is(held) && string.CompareOrdinal(held, ended) < 0;
 
     /// <summary>
-    /// Begins to pause: the requests are on their way when this returns, where it is known whom to ask. Whatever follows goes on beside the
-    /// caller.
+    /// Starts the pause in the background. If the list of poolers is cached, the requests are sent before this method returns.
     /// </summary>
     public void Begin() => _pauses = PauseAllAsync();
 
-    /// <summary>Completes when every pooler that was asked has paused, or cannot be; throws nothing.</summary>
+    /// <summary>Completes when every pooler has paused or failed to. Never throws.</summary>
     public async Task StandsAsync() =>
         await Task.WhenAll((await _pauses).Select(pause => pause.Call)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>
-    /// Resumes each pooler as soon as it says itself that it leads to the new primary, and drops what waits for the old one; at once when
-    /// there is none. A pause that was not reached yet is given up. Says what came of it by the end of the token, and goes on behind it
-    /// with those that were not done; throws nothing.
+    /// Resumes each pooler as soon as it confirms that it points to <paramref name="target"/>, and drops connections that still wait for
+    /// the old primary. Without a target, resumes immediately. A pause that is still pending is cancelled. Returns the result when all are
+    /// done or the token is cancelled; the rest continue in the background. Never throws.
     /// </summary>
     public async Task<string> EndAsync(PoolerTarget? target, CancellationToken cancellationToken)
     {
-        // Read once for all, while the last of them are still being paused.
+        // Read etcd once for all poolers, while the last ones are still pausing.
         var leading = target is null ? null : ReadLeadingAsync();
         var ends = (await _pauses)
             .Select(pause => (pause.Pooler, End: leading is null ? GiveUpAsync(pause) : FinishAsync(pause, target!, leading))).ToArray();
@@ -66,12 +65,13 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     {
         using var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
 
-        // A request that is still on its way must not arrive after the resume. Its keeper lifts what a caller who left has asked for.
+        // Cancel a request in flight first, so that it cannot arrive after the resume. The controller lifts the pause of a cancelled
+        // request.
         await pause.CancelAsync();
         await pause.Keeper.ResumeAsync(_leaseId, budget.Token);
     }
 
-    /// <summary>The poolers that lead to this cluster now.</summary>
+    /// <summary>The poolers that currently point to this cluster.</summary>
     private async Task<IReadOnlyCollection<string>> ReadLeadingAsync()
     {
         using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
@@ -80,11 +80,11 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
 
     private async Task FinishAsync(Pause pause, PoolerTarget target, Task<IReadOnlyCollection<string>> leading)
     {
-        // The clients of a pooler that is late wait until their pause ends by itself, and no longer.
+        // The clients of a slow pooler wait at most until its pause expires.
         using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
         using (var asking = CancellationTokenSource.CreateLinkedTokenSource(budget.Token))
         {
-            // A pooler that says it leads there needs no word of the store, which is busy now.
+            // If the pooler confirms the target, do not wait for etcd, which is busy now.
             var confirmed = pause.Keeper.ConfirmTargetAsync(target, asking.Token);
             await Task.WhenAny(confirmed, leading);
             try
@@ -100,13 +100,13 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
             }
         }
 
-        // For good: the lost leader's agent may be about to ask for the same pause, and would not live to end it.
+        // Finish the pause permanently: the old leader's agent may be about to request it too, and may die before it can end it.
         await pause.Keeper.FinishAsync(_leaseId, budget.Token);
         await pause.CancelAsync();
         _ = Task.Run(() => DropStraysAsync(pause.Keeper, target), CancellationToken.None);
     }
 
-    /// <summary>Lets no client wait for an answer of the primary that is gone.</summary>
+    /// <summary>Drops the connections that still wait for the failed primary.</summary>
     private async Task DropStraysAsync(IPoolerAgent keeper, PoolerTarget target)
     {
         using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
@@ -116,7 +116,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            // Its clients wait for as long as TCP does; the keeper's log has why.
+            // Its clients then wait until TCP times out. The controller's log has the cause.
         }
     }
 
@@ -137,7 +137,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     private async Task PauseAsync(IPoolerAgent keeper, CancellationToken cancellationToken) =>
         await keeper.PauseAsync(_leaseId, holder, config.Failover.PauseTimeout, config.Failover.PauseExpiry, cancellationToken);
 
-#pragma warning disable CA1001 // A token source without a timer holds nothing.
+#pragma warning disable CA1001 // A token source without a timer needs no disposal.
     private sealed class Pause
 #pragma warning restore CA1001
     {

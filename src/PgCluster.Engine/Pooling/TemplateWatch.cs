@@ -6,19 +6,18 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>
-/// Looks at a pooler's template again and again: what is wrong with it has to be known before the pooler is to lead to a new primary, while
-/// clients wait for that.
+/// Validates a pooler's template periodically, so that an error is known before a failover needs the template while clients wait.
 /// </summary>
 /// <param name="console">Its console.</param>
 /// <param name="config">Its template.</param>
-/// <param name="primaries">Whoever may be the primary.</param>
+/// <param name="primaries">The addresses of all possible primaries.</param>
 /// <param name="timeout">How long the console may take.</param>
-/// <param name="logger">Where every new mistake is logged.</param>
+/// <param name="logger">Receives each new error.</param>
 internal sealed class TemplateWatch(
     string pooler, IPoolerConsole console, IPoolerConfig config, IReadOnlyCollection<PrimaryAddress> primaries, TimeSpan timeout,
     TimeProvider timeProvider, ILogger<TemplateWatch> logger)
 {
-    // Which settings PgBouncer knows changes only with its version.
+    // The settings that PgBouncer supports change only with its version, so they are queried less often.
     private const int LooksPerQuestion = 10;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -29,7 +28,7 @@ internal sealed class TemplateWatch(
     /// <summary>See <see cref="IPoolerConfig.MistakeAsync"/>.</summary>
     public string? Mistake { get; private set; }
 
-    /// <summary>Looks until the token ends; that is no error.</summary>
+    /// <summary>Runs until cancelled, and then returns normally.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         PoolerSetup? running = null;

@@ -2,18 +2,18 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Ports;
 
-/// <summary>Knows the daemons of one machine, and tells them what to do.</summary>
+/// <summary>Lists and controls the daemons of one machine.</summary>
 internal interface IDaemonControl
 {
-    /// <summary>Every daemon of the cluster there, and what became of the last successors that did not come to work.</summary>
+    /// <summary>Lists the cluster's daemons on that machine, including the latest successors that failed to start.</summary>
     Task<IReadOnlyList<ClusterDaemon>> ListAsync(CancellationToken cancellationToken);
 
-    /// <summary>Tells a daemon something; it has begun with it when this returns.</summary>
-    /// <param name="daemon">As <see cref="ListAsync"/> had it.</param>
-    /// <param name="order">What.</param>
+    /// <summary>Sends an order to a daemon. The daemon has started to execute it when this returns.</summary>
+    /// <param name="daemon">The daemon, as returned by <see cref="ListAsync"/>.</param>
+    /// <param name="order">The order.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PlanStale"/>: that process is gone, or at something else. <see cref="Reason.NotSupportedHere"/>: it cannot be
-    /// followed, or a service manager would start it again. <see cref="Reason.AccessDenied"/>: it belongs to somebody else.
+    /// <see cref="Reason.PlanStale"/>: the process has exited or is busy. <see cref="Reason.NotSupportedHere"/>: it cannot be handed off,
+    /// or a service manager would restart it. <see cref="Reason.AccessDenied"/>: it belongs to another user.
     /// </exception>
     Task OrderAsync(ClusterDaemon daemon, DaemonOrder order, CancellationToken cancellationToken);
 }

@@ -1,24 +1,27 @@
 namespace PgCluster.Engine.Ports;
 
 /// <summary>
-/// What ends this node's server when its agent cannot: a process of its own, which neither the agent's death nor its freeze stops.
+/// The software watchdog, which kills this node's server when the agent cannot stop it. It is a separate process, so it keeps running when
+/// the agent dies or freezes.
 /// </summary>
 internal interface ILeaderGuard
 {
-    /// <summary>True while a deadline is set, by whomever: also by an agent before this one.</summary>
+    /// <summary>True while a deadline is set, including one set by a previous agent.</summary>
     bool IsArmed { get; }
 
-    /// <summary>Sees to it that the guard runs; called before every term of leadership and every now and then during it.</summary>
+    /// <summary>Starts the watchdog if it is not running. Called before each leader term, and regularly during it.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.MissingProgram"/>: it cannot be started, <see cref="Reason.NotSupportedHere"/>: the watchdog that is required
-    /// cannot be used; so this node must not lead.
+    /// <see cref="Reason.MissingProgram"/>: it cannot be started. <see cref="Reason.NotSupportedHere"/>: the required watchdog device is
+    /// unusable. In both cases this node must not be the leader.
     /// </exception>
     Task EnsureAsync(CancellationToken cancellationToken);
 
-    /// <summary>Sets when every process of the server is killed, unless this is called again or <see cref="Disarm"/> before.</summary>
-    /// <param name="fromNow">Time from now; the guard's clock goes on while the machine sleeps.</param>
+    /// <summary>
+    /// Sets the deadline at which all server processes are killed, unless it is set again or <see cref="Disarm"/> is called first.
+    /// </summary>
+    /// <param name="fromNow">The time from now. The watchdog's clock keeps running while the machine is suspended.</param>
     void Arm(TimeSpan fromNow);
 
-    /// <summary>There is nothing to kill: this node does not lead.</summary>
+    /// <summary>Clears the deadline.</summary>
     void Disarm();
 }

@@ -3,13 +3,13 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Ports;
 
-/// <summary>Proof that a command comes from the holder of the cluster's lock.</summary>
+/// <summary>Proof that a command comes from the holder of the cluster lock.</summary>
 /// <param name="Id">Id of the operation's plan.</param>
 /// <param name="LockKey">The key that holds the lock.</param>
 /// <param name="LockRevision">Create-revision of that key.</param>
 internal sealed record OperationToken(string Id, string LockKey, long LockRevision);
 
-/// <summary>What a promotion did.</summary>
+/// <summary>The result of a promotion.</summary>
 /// <param name="Timeline">The new timeline.</param>
 /// <param name="Address">The address published.</param>
 /// <param name="Revision">Revision of the publication.</param>
@@ -18,45 +18,46 @@ internal sealed record OperationToken(string Id, string LockKey, long LockRevisi
 internal sealed record Promotion(int Timeline, string Address, long Revision, double PromotedMs, double PublishedMs);
 
 /// <summary>
-/// The agent beside one PostgreSQL, under either manager. Errors are <see cref="PgClusterException"/>:
-/// <see cref="Reason.AgentUnreachable"/> when it does not answer, <see cref="Reason.LockLost"/> when it does not find the caller's lock in
-/// the store.
+/// The agent of one PostgreSQL server, under every cluster manager. Methods throw <see cref="PgClusterException"/>: with
+/// <see cref="Reason.AgentUnreachable"/> if the agent does not respond, and with <see cref="Reason.LockLost"/> if etcd shows that the
+/// caller does not hold the cluster lock.
 /// </summary>
 internal interface ICommonNodeAgent
 {
-    /// <summary>What the agent sees now.</summary>
+    /// <summary>Probes the server, and returns the node's report.</summary>
     Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
 
-    /// <summary>What a failover would empty: see <see cref="IServerInspection.GetUnloggedTablesAsync"/>.</summary>
+    /// <summary>The tables that a failover would empty: see <see cref="IServerInspection.GetUnloggedTablesAsync"/>.</summary>
     Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken);
 
     /// <summary>See <see cref="IServerInspection.InspectServerAsync"/>.</summary>
     /// <param name="upstreams">Names of nodes; the agent takes their addresses from its own configuration.</param>
     Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken);
 
-    /// <summary>Client sessions with a transaction open for longer than that.</summary>
+    /// <summary>Client sessions whose transaction has been open for longer than <paramref name="olderThan"/>.</summary>
     Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken);
 
-    /// <summary>Terminates these sessions; returns how many were there.</summary>
+    /// <summary>Terminates these sessions, and returns how many existed.</summary>
     Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken);
 
     /// <summary>CHECKPOINT.</summary>
     Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken);
 
-    /// <summary>Returns when the standby has replayed past <paramref name="lsn"/>, with what it has replayed.</summary>
+    /// <summary>Waits until the standby has replayed past <paramref name="lsn"/>, and returns its replay position.</summary>
     Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken);
 
-    /// <summary>Every session of a client, oldest first.</summary>
+    /// <summary>All client sessions, oldest first.</summary>
     Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// How the node could come back behind <paramref name="upstream"/>, and what a copy would bring over. Changes nothing.
+    /// How the node could rejoin as a standby of <paramref name="upstream"/>, and the size of a base backup. Changes nothing.
     /// </summary>
     Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Brings the node back behind <paramref name="upstream"/> and returns when its server runs as a standby.
-    /// <see cref="Reason.PlanStale"/> when that takes more than was ordered, or the node leads by now: nothing was done.
+    /// Rejoins the node as a standby of <paramref name="upstream"/>, and returns when its server is running. Throws
+    /// <see cref="Reason.PlanStale"/>, without changing anything, if that needs a more invasive method than was requested or the node has
+    /// become the leader.
     /// </summary>
     Task<RejoinOutcome> RejoinAsync(
         OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
@@ -69,21 +70,20 @@ internal interface ICommonNodeAgent
 internal interface INodeAgent : ICommonNodeAgent
 {
     /// <summary>
-    /// Takes the node's standby off whatever it streams from, and says what it has. <see cref="Reason.PlanStale"/> while somebody leads:
-    /// nothing was done.
+    /// Detaches the node's standby from its upstream, and reports its WAL position. Throws <see cref="Reason.PlanStale"/>, without changing
+    /// anything, while there is a leader.
     /// </summary>
     Task<NodeReport> VoteAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Promises a leader which has lost the store, or whose store is full, not to vote or be elected for the length of a lease
-    /// (leader.failsafe). <see cref="Reason.PlanStale"/> when the agent has not seen that leader in that term lead last, or has voted
-    /// since.
+    /// Promises a leader that cannot write to etcd not to vote or be elected for one lease length (leader.failsafe). Throws
+    /// <see cref="Reason.PlanStale"/> if that leader and term are not the last that the agent has seen, or the agent has voted since.
     /// </summary>
     Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Stops the primary (fast), after a last look whether <paramref name="target"/> streams from it. The agent starts it again as a
-    /// primary when the operation is not decided within <paramref name="expiry"/>.
+    /// Checks that <paramref name="target"/> is streaming, and stops the primary with a fast shutdown. The agent restarts it as the primary
+    /// if the operation is not decided within <paramref name="expiry"/>.
     /// </summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.NoEligibleCandidate"/> when the target does not stream: nothing was stopped.
@@ -91,26 +91,27 @@ internal interface INodeAgent : ICommonNodeAgent
     Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Starts it again as the primary it was. <see cref="Reason.PlanStale"/> when the operation was decided for its target.
+    /// Restarts the stopped server as the primary. Throws <see cref="Reason.PlanStale"/> if the operation was decided in favor of its
+    /// target.
     /// </summary>
     Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Decides the operation in the store for this node, promotes it and publishes its address.
-    /// <see cref="Reason.PlanStale"/> or <see cref="Reason.LockLost"/> when the decision was refused: then nothing happened.
+    /// Decides the operation in etcd in favor of this node, promotes the server and publishes its address. Throws
+    /// <see cref="Reason.PlanStale"/> or <see cref="Reason.LockLost"/>, without changing anything, if the decision is refused.
     /// </summary>
     Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>Makes the server a standby of <paramref name="upstream"/> and returns when it streams.</summary>
     Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken);
 
-    /// <summary>What has to be known of the node before the cluster is taken under management. Changes nothing.</summary>
-    /// <param name="others">The servers of the other nodes: whether this one gets in there.</param>
+    /// <summary>Collects the facts about the node that an adoption needs. Changes nothing.</summary>
+    /// <param name="others">The other nodes' servers, to which this node tests its connection.</param>
     Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Lets a running standby of a cluster that is not initialised yet stream from <paramref name="upstream"/> under its node's name, by a
-    /// reload, and returns when it streams.
+    /// Repoints a running standby of a cluster that is not initialized yet to <paramref name="upstream"/>, with its node name as
+    /// application_name. It needs only a reload, and returns when the standby streams.
     /// </summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.ForeignServer"/> or <see cref="Reason.PlanStale"/>: nothing was done.
@@ -118,8 +119,8 @@ internal interface INodeAgent : ICommonNodeAgent
     Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Makes the first server of a new cluster beside the node's empty data directory, and returns its system identifier. Nothing starts it
-    /// there.
+    /// Creates the first server of a new cluster next to the node's empty data directory, and returns its system identifier. The server is
+    /// never started from that location.
     /// </summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PlanStale"/> when the data directory is not empty or the cluster exists: nothing was done.
@@ -127,26 +128,27 @@ internal interface INodeAgent : ICommonNodeAgent
     Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Lets what <see cref="MakeServerAsync"/> made take the data directory's place: the agent starts it from here on, and leads.
+    /// Moves the directory that <see cref="MakeServerAsync"/> created to the data directory. The agent then starts the server and becomes
+    /// the leader.
     /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PlanStale"/> or <see cref="Reason.LockLost"/>: it is not in place.
+    /// <see cref="Reason.PlanStale"/> or <see cref="Reason.LockLost"/>: the directory was not moved.
     /// </exception>
     Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Removes what <see cref="MakeServerAsync"/> made for this operation, and nothing else. False when nothing is there. The lock need not
-    /// be held.
+    /// Removes only the directory that <see cref="MakeServerAsync"/> created for this operation. Returns false if there is none. The lock
+    /// is not required.
     /// </summary>
     Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Restarts the node's PostgreSQL as what it is, and returns when it accepts connections. A leader goes on leading meanwhile; one whose
-    /// server does not come back steps down. Once the server was told to stop it is started again, also when the caller is gone.
+    /// Restarts PostgreSQL in its current role, and returns when it accepts connections. A leader keeps its lease, and steps down if the
+    /// server fails to start. Once the stop has begun, the server is started again even if the caller dies.
     /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PlanStale"/> when it does not run: nothing was done; <see cref="Reason.PostgresUnavailable"/> when it did not come
-    /// back.
+    /// <see cref="Reason.PlanStale"/> if the server is not running; nothing was changed. <see cref="Reason.PostgresUnavailable"/> if it
+    /// failed to start.
     /// </exception>
     Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
@@ -157,12 +159,12 @@ internal interface INodeAgent : ICommonNodeAgent
     Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken);
 
     /// <summary>
-    /// One round of the leader's role loop, at once; returns what was changed, or with <see cref="RoleAdjustmentRequest.PlanOnly"/> what
-    /// would be.
+    /// Runs one round of the leader's role loop immediately, and returns its changes. With <see cref="RoleAdjustmentRequest.PlanOnly"/>, it
+    /// only plans them.
     /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PlanStale"/> when the node does not lead; <see cref="Reason.InvalidConfiguration"/> when the roles are the
-    /// operator's (synchronous.mode manual): nothing was done.
+    /// <see cref="Reason.PlanStale"/> if the node is not the leader; <see cref="Reason.InvalidConfiguration"/> if synchronous.mode is
+    /// manual. Nothing was changed.
     /// </exception>
     Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken);
 }

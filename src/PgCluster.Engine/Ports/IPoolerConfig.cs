@@ -3,24 +3,23 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Ports;
 
-/// <summary>The configuration file of one PgBouncer, made from a template.</summary>
+/// <summary>The configuration file of one PgBouncer, rendered from a template.</summary>
 internal interface IPoolerConfig
 {
-    /// <summary>Renders the template for this target and puts the result in the place of the file, all at once or not at all.</summary>
+    /// <summary>Renders the template for this target, and replaces the file atomically.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: the template cannot be used or the file not be written.
+    /// <see cref="Reason.InvalidConfiguration"/>: the template is invalid, or the file cannot be written.
     /// </exception>
     Task WriteAsync(PoolerTarget target, CancellationToken cancellationToken);
 
-    /// <summary>Why the template could not lead clients along <paramref name="redirect"/>; null when it could. Writes nothing.</summary>
+    /// <summary>Why the template cannot be rendered for <paramref name="redirect"/>; null if it can. Writes nothing.</summary>
     Task<string?> ObjectionAsync(Redirect redirect, CancellationToken cancellationToken);
 
     /// <summary>
-    /// What in the template, or in a file that it includes, would keep the pooler from leading to one of these when that is the primary,
-    /// with file and line; null when nothing would. Writes nothing.
+    /// Finds an error in the template or its included files that would prevent pointing the pooler to one of <paramref name="primaries"/>.
+    /// Returns it with file and line; null if there is none. Writes nothing.
     /// </summary>
-    /// <param name="primaries">Whoever may be the primary.</param>
-    /// <param name="running">The PgBouncer that is to read it; null when it does not answer.</param>
-    /// <param name="cancellationToken">Ends the reading.</param>
+    /// <param name="primaries">The addresses of all possible primaries.</param>
+    /// <param name="running">The PgBouncer that will read the file; null if it does not respond.</param>
     Task<string?> MistakeAsync(IReadOnlyCollection<PrimaryAddress> primaries, PoolerSetup? running, CancellationToken cancellationToken);
 }

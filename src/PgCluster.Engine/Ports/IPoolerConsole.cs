@@ -4,33 +4,32 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Ports;
 
 /// <summary>
-/// The admin console of one PgBouncer. Every call is bounded by its token; errors are <see cref="PgClusterException"/> with
-/// <see cref="Reason.PoolerUnreachable"/>, or <see cref="Reason.PauseTimeout"/> from a pause whose token ended.
+/// The admin console of one PgBouncer. Each call is limited only by its token. Methods throw <see cref="PgClusterException"/> with
+/// <see cref="Reason.PoolerUnreachable"/>, or with <see cref="Reason.PauseTimeout"/> if a pause is cancelled.
 /// </summary>
 internal interface IPoolerConsole : IAsyncDisposable
 {
     /// <summary>
-    /// Connects what a pause needs, and tries it: a pause after it begins with its first command. Costs nothing when that is connected, and
-    /// does nothing while a pause is being made.
+    /// Opens and tests the connections that a pause needs, so that the next pause can send its first command immediately. It is cheap if
+    /// they are already open, and does nothing while a pause is in progress.
     /// </summary>
     Task PreparePauseAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Pauses every database (except the console's own): new queries queue at once, the call returns when every server connection is
-    /// released. Success when paused already. When the token ends first, the pause is lifted again before the exception is thrown.
+    /// Pauses every database except the console's own. New queries queue immediately, and the call returns when every server connection is
+    /// released. Succeeds if already paused. On cancellation, the pause is lifted before the exception is thrown.
     /// </summary>
     Task PauseAsync(CancellationToken cancellationToken);
 
-    /// <summary>Resumes every database and lifts a global pause, whoever made them. Success when nothing was paused.</summary>
+    /// <summary>Resumes every database and lifts a global pause, no matter who paused. Succeeds if nothing was paused.</summary>
     Task ResumeAsync(CancellationToken cancellationToken);
 
-    /// <summary>Ends a pause of ours or of a predecessor, and leaves a global one alone that somebody else has made.</summary>
+    /// <summary>Ends a pause of this controller or its predecessor. A global pause that an operator issued remains.</summary>
     Task EndPauseAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Reads the configuration file again, and gives what PgBouncer says of one that it could not read to its end; null for no word. It
-    /// says nothing of that before 1.25, and what stands above a mistake is in force all the same: confirm with
-    /// <see cref="ShowDatabasesAsync"/>.
+    /// Reloads the configuration file. Returns PgBouncer's error if it loaded only part of the file; otherwise null. Versions before 1.25
+    /// report no error, and the lines before an invalid one take effect anyway, so verify the result with <see cref="ShowDatabasesAsync"/>.
     /// </summary>
     Task<string?> ReloadAsync(CancellationToken cancellationToken);
 
@@ -44,16 +43,16 @@ internal interface IPoolerConsole : IAsyncDisposable
     Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Ends the clients that these connections work for, and nobody else, from PgBouncer 1.24 on; returns the connections that are left.
+    /// Disconnects only the clients of these server connections (PgBouncer 1.24 and later). Returns the connections that remain.
     /// </summary>
     Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Drops every client and every server connection of these databases at once (KILL), whatever they are doing; new clients are served as
-    /// soon as that is done. Refused for a database that is paused.
+    /// Drops all client and server connections of these databases immediately (KILL). New clients are served afterwards. It is refused for
+    /// a paused database.
     /// </summary>
     Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken);
 
-    /// <summary>Looks at everything over a new connection.</summary>
+    /// <summary>Reads the pooler's whole state over a new connection.</summary>
     Task<PoolerSight> LookAsync(CancellationToken cancellationToken);
 }

@@ -3,8 +3,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Ports;
 
 /// <summary>
-/// The PostgreSQL server on this host, as one port for each job. Every port throws <see cref="PgClusterException"/> with
-/// <see cref="Reason.PostgresUnavailable"/>, or <see cref="OperationCanceledException"/> when the token is cancelled first.
+/// The local PostgreSQL server, as one interface per area of work. All of them throw <see cref="PgClusterException"/> with
+/// <see cref="Reason.PostgresUnavailable"/>, or <see cref="OperationCanceledException"/> on cancellation.
 /// </summary>
 internal interface IPostgresServer : IAsyncDisposable
 {
@@ -26,6 +26,6 @@ internal interface IPostgresServer : IAsyncDisposable
 
     IWalArchive Archive { get; }
 
-    /// <summary>Looks at process, data directory and, when it answers, the server itself. Never throws for a server that is down.</summary>
+    /// <summary>Probes the process, the data directory and, if it responds, the server. Does not throw for a server that is down.</summary>
     Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken);
 }

@@ -8,32 +8,32 @@ namespace PgCluster.Engine.Ports;
 internal interface IReplicationSlots
 {
     /// <summary>
-    /// Makes the physical slots of these nodes that are missing, so that WAL is kept for them from now on, and drops those of ours
-    /// (<see cref="SlotName.Prefix"/>) that belong to none of them. On primary and standby. A slot that lost its WAL is made anew.
+    /// Creates the missing physical slots for these nodes, and drops the other slots whose names start with <see cref="SlotName.Prefix"/>.
+    /// Works on a primary and on a standby. A slot that has lost its WAL is recreated.
     /// </summary>
     /// <param name="nodes">The nodes that may stream from this server.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/> when two nodes would share a slot.</exception>
     Task EnsureSlotsAsync(IReadOnlyCollection<string> nodes, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Moves the unused slots of ours forward on a standby, so that they keep no more than they must: to where the primary's slot of the
-    /// same name is, or, where that has none, to this server's own latest restart point.
+    /// Advances PgCluster's inactive slots on a standby, so that they retain no unneeded WAL. Each moves to the position of the primary's
+    /// slot with the same name or, if there is none, to this server's latest restartpoint.
     /// </summary>
     /// <param name="primarySlots">The primary's slots.</param>
     Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken);
 
-    /// <summary>Makes one change. Returns false when the slot is in use or the change no longer applies.</summary>
+    /// <summary>Applies one change. Returns false if the slot is in use or the change no longer applies.</summary>
     Task<bool> ChangeSlotAsync(SlotChange change, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Marks a logical slot of a primary, so that its standbys copy it (PostgreSQL 17 and later). That needs a moment without its consumer,
-    /// whose connection is ended for it.
+    /// Enables failover for a logical slot on a primary, so that standbys synchronize it (PostgreSQL 17 and later). The slot must be
+    /// inactive for that, so its consumer is disconnected.
     /// </summary>
     Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Drops the logical slots that a standby has from its time as a primary, and returns their names: nobody reads them any more, so they
-    /// would keep WAL for ever, and no copy could take their place.
+    /// Drops the logical slots that a standby kept from when it was the primary, and returns their names. They have no consumer, so they
+    /// would retain WAL forever and block synchronized slots of the same name.
     /// </summary>
     Task<IReadOnlyList<string>> DropFormerSlotsAsync(CancellationToken cancellationToken);
 }

@@ -6,33 +6,34 @@ namespace PgCluster.Engine.Ports;
 internal interface IServerProcess
 {
     /// <summary>
-    /// Completes when the postmaster that runs now is gone; at once when none runs. Noticed within milliseconds for a child of this
-    /// process.
+    /// Completes when the current postmaster has exited, or immediately if none is running. The exit of a child of this process is noticed
+    /// within milliseconds.
     /// </summary>
     Task WaitForExitAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Keeps the TCP sockets on which the postmaster that runs now listens open in this process too, from when it listens: after its death
-    /// connections wait instead of being refused, until what is returned is disposed. They are let go of earlier by every start, stop and
-    /// kill of a server that runs, whoever stops it, and by this object's disposal. Nothing is held where none runs, or where the system
-    /// does not allow it.
+    /// Duplicates the current postmaster's listening TCP sockets into this process, as soon as it listens. If the postmaster dies, new
+    /// connections then wait instead of being refused, until the result is disposed. The sockets are closed earlier by any start, stop or
+    /// kill of a running server, no matter who stops it, and when this object is disposed. Does nothing if no server is running or the
+    /// system does not permit it.
     /// </summary>
     IDisposable HoldListeners();
 
     /// <summary>
-    /// Starts the server as what its data directory says (standby.signal) and returns when it accepts connections. Success when it runs
-    /// already. A <see cref="PostgresStatus.Deposed"/> server starts as a primary: the caller has to hold the leader lease.
+    /// Starts the server in the role that its data directory specifies (standby.signal), and returns when it accepts connections. Succeeds
+    /// if it is already running. A <see cref="PostgresStatus.Deposed"/> server starts as a primary, so the caller must hold the leader
+    /// lease.
     /// </summary>
     Task StartAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Stops the server and returns when its process is gone, or as <paramref name="mode"/> says. Success when it does not run.
+    /// Stops the server, and returns when its process has exited or as <paramref name="mode"/> specifies. Succeeds if it is not running.
     /// </summary>
     Task<PostgresShutdown> StopAsync(ShutdownMode mode, CancellationToken cancellationToken);
 
     /// <summary>
-    /// SIGKILL to the postmaster and every process of the data directory; returns when all are gone. A killed postmaster alone leaves
-    /// sessions that go on committing. Success when none runs.
+    /// Sends SIGKILL to the postmaster and every process of the data directory, and returns when all have exited. Killing only the
+    /// postmaster would leave sessions that can still commit. Succeeds if none is running.
     /// </summary>
     Task KillAsync(CancellationToken cancellationToken);
 

@@ -9,21 +9,21 @@ internal interface IServerQueries
     Task CheckpointAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// The pointer that a switchover keeps in <paramref name="database"/> (pgcluster_switchover.state), read within the connection's
-    /// budget; null when there is none, or no such database.
+    /// Reads the state of a database move from pgcluster_switchover.state in <paramref name="database"/>, within the connection's timeout.
+    /// Returns null if there is no state or no such database.
     /// </summary>
     Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken);
 
-    /// <summary>Whether a server of another cluster is a primary, asked with this node's role and password file.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: it does not say.</exception>
+    /// <summary>Whether a server of another cluster is a primary. Connects with this node's SQL role and password file.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: the server cannot be queried.</exception>
     Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken);
 
     /// <summary>Client sessions with an open transaction older than <paramref name="olderThan"/>, oldest first.</summary>
     Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken);
 
-    /// <summary>Every session of a client, the agent's and the watchers' own left out, oldest first.</summary>
+    /// <summary>All client sessions except those of the agent and the monitors, oldest first.</summary>
     Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
 
-    /// <summary>Terminates these sessions (pg_terminate_backend). Returns how many were there.</summary>
+    /// <summary>Terminates these sessions (pg_terminate_backend), and returns how many existed.</summary>
     Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken);
 }

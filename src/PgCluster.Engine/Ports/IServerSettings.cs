@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Ports;
 /// <summary>The settings that the agent writes for the local server.</summary>
 internal interface IServerSettings
 {
-    /// <summary>Sets the list of synchronous standbys of this node with a verified reload; an empty value turns waiting off.</summary>
+    /// <summary>Sets synchronous_standby_names and verifies the reload. An empty value disables synchronous replication.</summary>
     Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken);
 
     /// <summary>Writes settings to postgresql.auto.conf, which wins over postgresql.conf, and reads them back after a reload.</summary>

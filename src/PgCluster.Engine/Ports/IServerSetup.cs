@@ -7,24 +7,22 @@ namespace PgCluster.Engine.Ports;
 internal interface IServerSetup
 {
     /// <summary>
-    /// Runs initdb beside the empty data directory, gives the roles of this server their passwords and writes its configuration. Returns
-    /// the system identifier. What a try before left beside it is removed first; nothing of this one is left when it fails.
+    /// Runs initdb next to the empty data directory, sets the SQL roles' passwords and writes the configuration. Returns the system
+    /// identifier. Leftovers of an earlier attempt are removed first, and a failure leaves nothing behind.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> when the data directory is not empty.</exception>
     Task<string> MakeNewAsync(NewServerOrder order, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Moves what was made for that operation to the place of the data directory, which has to be empty still; does not start it.
+    /// Moves the directory created for this operation to the data directory, which must still be empty. Does not start the server.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it is not in place.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the directory was not moved.</exception>
     Task PlaceNewAsync(string operation, CancellationToken cancellationToken);
 
-    /// <summary>Removes what was made for that operation and is not in place. False when nothing is there.</summary>
+    /// <summary>Removes the directory created for this operation, if it has not been moved. Returns false if there is none.</summary>
     Task<bool> DiscardNewAsync(string operation, CancellationToken cancellationToken);
 
-    /// <summary>
-    /// Everything that is asked of this server, and of its way to <paramref name="others"/>, before the cluster is taken under management.
-    /// </summary>
+    /// <summary>Collects the facts that an adoption needs about this server and its connections to <paramref name="others"/>.</summary>
     /// <param name="others">The servers of the other nodes.</param>
     Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken);
 }

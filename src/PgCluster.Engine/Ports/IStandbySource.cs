@@ -7,54 +7,54 @@ namespace PgCluster.Engine.Ports;
 internal interface IStandbySource
 {
     /// <summary>
-    /// What <see cref="RejoinRule"/> decides by: this server, running or not, first, and then the upstream, which has to answer: as a
-    /// standby asks it (IDENTIFY_SYSTEM), and as the superuser for its timeline's history file.
+    /// Collects the input of <see cref="RejoinRule"/>: first from this server, running or not, and then from the upstream, which must
+    /// respond. It uses a replication connection (IDENTIFY_SYSTEM), and reads the timeline history file as the superuser.
     /// </summary>
     Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Bytes that a base backup of <paramref name="upstream"/> would bring over, without WAL: asked of that server, as the superuser.
+    /// The size in bytes of a base backup of <paramref name="upstream"/>, without WAL. Queries that server as the superuser.
     /// </summary>
     Task<long> GetCopySizeAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Takes back with pg_rewind what only this stopped server has, keeps its own configuration, and makes it a standby of
-    /// <paramref name="upstream"/>, a primary; does not start it. Safe to repeat after a crash: until it has come to its end the directory
-    /// cannot be started.
+    /// Runs pg_rewind on this stopped server, keeps its own configuration, and configures it as a standby of the primary
+    /// <paramref name="upstream"/>. Does not start it. Safe to repeat after a crash: the directory cannot be started until the rewind is
+    /// complete.
     /// </summary>
     /// <param name="upstream">The primary to copy from and to follow.</param>
     /// <param name="keepCopy">
     /// Keep the WAL that is discarded, and pg_control, in DATADIR.diverged-TIME. Otherwise rejoin.keep_wal_limit applies.
     /// </param>
-    /// <param name="cancellationToken">Ends it; it can be repeated.</param>
+    /// <param name="cancellationToken">Cancels the rewind, which can be repeated.</param>
     /// <param name="progress">Called about once a second, on any thread. It must neither block nor throw.</param>
-    /// <exception cref="PgClusterException">With pg_rewind's last lines when it cannot: clone then.</exception>
+    /// <exception cref="PgClusterException">pg_rewind failed; the message has its last lines. Use a base backup then.</exception>
     Task<RejoinResult> RewindAsync(
         UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken, Action<CopyProgress>? progress = null);
 
     /// <summary>
-    /// Makes a new base backup of <paramref name="upstream"/> beside the data directory of this stopped server, gives it the node's own
-    /// configuration, lets it take the data directory's place when it is complete, starts it, and removes the old one when it streams. Safe
-    /// to repeat after a crash.
+    /// Reinitializes this stopped server. Takes a base backup of <paramref name="upstream"/> next to the data directory, copies in the
+    /// node's own configuration, swaps the directories, starts the server, and removes the old directory once it streams. Safe to repeat
+    /// after a crash.
     /// </summary>
     /// <param name="upstream">The server to copy and to follow.</param>
     /// <param name="keepOld">
     /// Keep the old data directory as DATADIR.before-TIME. Otherwise its WAL is kept, within rejoin.keep_wal_limit.
     /// </param>
-    /// <param name="start">What has it started, where somebody else is its parent; null for this object.</param>
-    /// <param name="cancellationToken">Ends it; it can be repeated.</param>
+    /// <param name="start">Starts the server if another program must be its parent; null to start it directly.</param>
+    /// <param name="cancellationToken">Cancels the backup, which can be repeated.</param>
     /// <param name="progress">Called about once a second, on any thread. It must neither block nor throw.</param>
     Task<RejoinResult> CloneAsync(
         UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken,
         Action<CopyProgress>? progress = null);
 
     /// <summary>
-    /// Removes what a clone that was cut short left beside the data directory of a server that runs, the old data of one whose agent died
-    /// before it saw the new server stream included. Nothing of what was kept on purpose. For when the node streams.
+    /// Removes the leftovers of an interrupted base backup, including the old data directory if the agent died before it saw the new server
+    /// stream. Directories that were kept on purpose remain. Call it when the node is streaming.
     /// </summary>
     Task CleanUpAfterRejoinAsync(CancellationToken cancellationToken);
 }
 
-/// <summary>How far a base backup or a rewind has come.</summary>
+/// <summary>The progress of a base backup or a rewind.</summary>
 /// <param name="BytesTotal">An estimate, which grows when the source does.</param>
 internal readonly record struct CopyProgress(long BytesDone, long BytesTotal);

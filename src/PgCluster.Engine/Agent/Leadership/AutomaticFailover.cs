@@ -16,7 +16,7 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class AutomaticFailover
 {
-    // A pooler on a lost host does not answer, and the next election must not wait for it.
+    // A pooler on a failed host never responds, and the next election must not wait for it.
     private static readonly TimeSpan GiveUpTimeout = TimeSpan.FromMilliseconds(250);
 
     private readonly NodeContext _node;
@@ -37,25 +37,27 @@ internal sealed class AutomaticFailover
         start.OnPrimaryStartEnded = succeeded => _pause.Apply(s => s.StartEnded(succeeded));
     }
 
-    /// <summary>The election or step-down that runs beside the main loop.</summary>
+    /// <summary>The election or step-down that is running in the background.</summary>
     public Task Unfinished => Task.WhenAll(_electing, _stepDown.Unfinished);
 
-    /// <summary>True when nothing runs beside the main loop, a resume included.</summary>
+    /// <summary>True if nothing is running in the background, not even a resume.</summary>
     public bool IsAtRest => Unfinished.IsCompleted && _pause.Resuming.IsCompleted;
 
     // The old primary.
 
-    /// <summary>Step 1, before any probe: until the poolers are paused, clients fail. Completes when they are paused.</summary>
+    /// <summary>
+    /// Step 1, before any probe, because clients get errors until the poolers are paused. Completes when they are paused.
+    /// </summary>
     public Task OnPostmasterExit(int postmaster) =>
 
-        // A promotion may restart its standby.
+        // The exit of a standby's postmaster is not a crash of the primary: a promotion may restart the standby.
         _node.Lease is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) && _node.Status?.Role != NodeRole.Standby
             ? _pause.Apply(s => s.PostmasterExited(term, postmaster))
             : Task.CompletedTask;
 
     /// <summary>
-    /// Steps 1 and 2 right after a probe, without reading etcd, which has nothing new to tell a leader that holds its lease. False when
-    /// the decision takes a whole round; nothing has been done then.
+    /// Steps 1 and 2 directly after a probe. It skips reading etcd, which has no news for a leader that holds its lease. Returns false,
+    /// without doing anything, if the decision needs a full round.
     /// </summary>
     public async Task<bool> TryReleaseAfterCrashAsync(PostgresStatus server, CancellationToken cancellationToken)
     {
@@ -70,7 +72,9 @@ internal sealed class AutomaticFailover
         return true;
     }
 
-    /// <summary>Steps 1 and 2 for <see cref="NodeAction.Recover"/>: a standby takes over, or the server is started in place.</summary>
+    /// <summary>
+    /// Steps 1 and 2 for <see cref="NodeAction.Recover"/>: either fail over to a standby, or restart the server in place.
+    /// </summary>
     public async Task RecoverAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         if (!await _recovery.EnsureLeaseAsync(situation.Server, cancellationToken))
@@ -89,7 +93,9 @@ internal sealed class AutomaticFailover
         }
     }
 
-    /// <summary>Steps 1 and 2 for <see cref="NodeAction.StepAside"/>: the server serves no clients, and a standby can replace it.</summary>
+    /// <summary>
+    /// Steps 1 and 2 for <see cref="NodeAction.StepAside"/>: the server cannot serve clients, and a standby can replace it.
+    /// </summary>
     public Task StepAsideAsync(NodeSituation situation)
     {
         if (situation.IsBeingFenced)
@@ -102,7 +108,7 @@ internal sealed class AutomaticFailover
         return _stepDown.RunAsync(situation.Unfit!);
     }
 
-    /// <summary>Steps 1 and 2 when the node shuts down. A node that does not lead only stops its server.</summary>
+    /// <summary>Steps 1 and 2 when the node shuts down. A node that is not the leader only stops its server.</summary>
     public Task ShutDownAsync(string why)
     {
         if (_node.Lease is { IsHeld: true, Enforced: true, Term: { } term })
@@ -113,10 +119,12 @@ internal sealed class AutomaticFailover
         return _stepDown.ShutDownAsync(why);
     }
 
-    /// <summary>No failover after all: this node serves as the leader, so the poolers resume.</summary>
+    /// <summary>Resumes the poolers when this node is serving as the leader again and no failover is needed.</summary>
     public void OnPrimaryServes(PostgresStatus server) => _ = _pause.Apply(s => s.PrimaryServes(server.PostmasterPid));
 
-    /// <summary>Steps 1 and 2 when the lease cannot be renewed. Where only etcd is unreachable, clients still come here.</summary>
+    /// <summary>
+    /// Steps 1 and 2 when the lease cannot be renewed. The pause matters: if only etcd is unreachable, clients still connect to this node.
+    /// </summary>
     private void OnLeaseLost(string term, string why)
     {
         _ = _pause.Apply(s => s.StepDown(term));
@@ -128,8 +136,8 @@ internal sealed class AutomaticFailover
     // The standbys.
 
     /// <summary>
-    /// Step 3, in each round while another node leads. Clients whose statement was lost with the host then come back to a pooler that lets
-    /// them wait. The parameters are those of <see cref="FailoverState.OtherLeads"/>.
+    /// Step 3, called in each round while another node is the leader. Clients that lost their connection with the leader's host then
+    /// reconnect to a paused pooler and wait. The parameters are those of <see cref="FailoverState.OtherLeads"/>.
     /// </summary>
     public void OnOtherLeader(LeaderRecord leader, TimeSpan? suspected, TimeSpan? killed, bool mayBeReplaced)
     {
@@ -147,13 +155,16 @@ internal sealed class AutomaticFailover
         }
     }
 
-    /// <summary>Steps 4 to 8 for <see cref="NodeAction.Elect"/>, beside the main loop: this node's own vote needs the gate.</summary>
-    /// <param name="state">What the round has just read.</param>
+    /// <summary>
+    /// Steps 4 to 8 for <see cref="NodeAction.Elect"/>. They run in the background, because this node's own vote needs the gate.
+    /// </summary>
+    /// <param name="state">The etcd state that the round has just read.</param>
     public void BeginElection(ClusterState state, CancellationToken cancellationToken) =>
         _electing = _electing.IsCompleted ? ElectAsync(state, cancellationToken) : _electing;
 
     /// <summary>
-    /// Steps 7 and 8 for <see cref="NodeAction.FinishTakeover"/>: the previous agent won, and ended before the promotion.
+    /// Steps 7 and 8 for <see cref="NodeAction.FinishTakeover"/>: the previous agent process won the election, but exited before the
+    /// promotion.
     /// </summary>
     public async Task FinishAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
@@ -191,7 +202,7 @@ internal sealed class AutomaticFailover
         }
         catch (OperationCanceledException)
         {
-            // The agent ends, or the leadership ended while it was being taken.
+            // The agent is stopping, or the lease was lost while it was being acquired.
         }
 #pragma warning disable CA1031 // The next round holds another election.
         catch (Exception e)
@@ -238,7 +249,7 @@ internal sealed class AutomaticFailover
         await report.WriteAsync(cancellationToken);
     }
 
-    /// <summary>Makes a move about a silent leader. Returns the new phase; null when the state is as it was.</summary>
+    /// <summary>Applies a transition that concerns a silent leader. Returns the new phase; null if the state is unchanged.</summary>
     private FailoverPhase? Suspect(LeaderRecord leader, Func<FailoverState, FailoverState> move)
     {
         FailoverPhase? entered = null;

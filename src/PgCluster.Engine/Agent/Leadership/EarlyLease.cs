@@ -3,14 +3,14 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// A lease that is asked for before it is known whether this node will lead: clients wait, and a grant is a write of the store. Disposed,
-/// it is given back unless it was claimed.
+/// An etcd lease that is requested before this node knows whether it will become the leader. Granting a lease is an etcd write, and clients
+/// are waiting. Disposing revokes the lease unless it was claimed.
 /// </summary>
 internal sealed class EarlyLease(Task<IStoreLease> granted) : IAsyncDisposable
 {
     private bool _isClaimed;
 
-    /// <summary>The lease, which is the caller's from now on; null when it was not granted, or has been lost since.</summary>
+    /// <summary>Transfers the lease to the caller. Returns null if it was not granted or has been lost.</summary>
     public async Task<IStoreLease?> ClaimAsync()
     {
         var lease = await FindAsync();

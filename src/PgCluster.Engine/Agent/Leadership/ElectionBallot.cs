@@ -5,27 +5,29 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// One look at who may lead next: what the store says, the votes of all agents, and the verdict. Whoever wins takes the leadership only if
-/// the store still says what it said here.
+/// One election: the etcd state that it is based on, the agents' votes, and the verdict. The winner acquires the leader lease only if that
+/// state is unchanged.
 /// </summary>
 internal sealed class ElectionBallot(ClusterState state)
 {
-    // A node that is slow must not hold up a takeover that needs nothing of it.
+    // A slow node must not delay a failover that does not need its vote.
     private static readonly TimeSpan GraceForTheRest = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>What the store said. An election may be held only when nobody leads, or the leader has been silent for too long.</summary>
+    /// <summary>The etcd state. An election may be held only if there is no leader, or the leader has been silent for too long.</summary>
     public ClusterState State => state;
 
-    /// <summary>Who led last.</summary>
+    /// <summary>The last leader.</summary>
     public LastLeader? LastLeader { get; private set; } = state.LastLeader;
 
     /// <summary>See <see cref="Rules.CommitQuorum.RecordsAreOutdated"/>.</summary>
     public bool RecordsAreOutdated { get; init; }
 
-    /// <summary>The node that holds the election. Its vote is always awaited: it may be the last leader, and the only candidate.</summary>
+    /// <summary>
+    /// The node that holds the election. Its vote is always awaited, because it may be the last leader and the only candidate.
+    /// </summary>
     public string? Holder { get; init; }
 
-    /// <summary>What makes a takeover void when it does not hold any more.</summary>
+    /// <summary>The transaction conditions under which the verdict is still valid.</summary>
     public IReadOnlyList<StoreCondition> Unchanged =>
         [
             state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous),
@@ -35,30 +37,32 @@ internal sealed class ElectionBallot(ClusterState state)
     /// <summary>The verdict; null before <see cref="VoteAsync"/>.</summary>
     public ElectionVerdict? Verdict { get; private set; }
 
-    /// <summary>The standbys that have voted: whoever wins can count on them; null before <see cref="VoteAsync"/>.</summary>
+    /// <summary>
+    /// The standbys that voted, and that the winner can therefore use as synchronous standbys; null before <see cref="VoteAsync"/>.
+    /// </summary>
     public IReadOnlyList<string>? Voters { get; private set; }
 
-    /// <summary>Reads the store.</summary>
+    /// <summary>Creates a ballot from the current etcd state.</summary>
     public static async Task<ElectionBallot> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) =>
         new(await ClusterState.ReadAsync(store, config, cancellationToken));
 
-    /// <summary>For a rehearsal: as if the last leader had been guarded, which a mode without automatic failover leaves out.</summary>
+    /// <summary>For a dry run: assumes that the last leader's watchdog was armed. It is disarmed when automatic failover is off.</summary>
     public ElectionBallot AsGuarded()
     {
         LastLeader = LastLeader is { } last ? last with { Unguarded = false } : null;
         return this;
     }
 
-    /// <summary>The verdict of an election among these reports. No agent is asked, and no standby is detached.</summary>
+    /// <summary>Computes the verdict from existing reports, without contacting an agent or detaching a standby.</summary>
     /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
     public ElectionVerdict Rehearse(ClusterConfig config, IReadOnlyList<NodeReport> reports, Func<string, bool?> isHealthy) =>
-        Decide(config, node => (reports.FirstOrDefault(r => r.Name == node.Name), "its agent has not reported"), isHealthy);
+        Decide(config, node => (reports.FirstOrDefault(r => r.Name == node.Name), "has no report in etcd"), isHealthy);
 
-    /// <summary>Asks every agent for its vote, all at once, and decides.</summary>
-    /// <param name="ask">Asks one node.</param>
-    /// <param name="lost">A node that is not asked, because this is about its loss; null for none.</param>
+    /// <summary>Requests all votes concurrently, and computes the verdict.</summary>
+    /// <param name="ask">Requests the vote of one node.</param>
+    /// <param name="lost">A node that is assumed to have failed, and is not asked; null for none.</param>
     /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
-    /// <param name="time">The clock of the budgets.</param>
+    /// <param name="time">The clock for timeouts.</param>
     public async Task<ElectionVerdict> VoteAsync(
         ClusterConfig config, Func<NodeConfig, CancellationToken, Task<NodeReport>> ask, string? lost, Func<string, bool?> isHealthy,
         TimeProvider time,
@@ -67,16 +71,16 @@ internal sealed class ElectionBallot(ClusterState state)
         var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         var asked = config.Nodes.Select(n => (Node: n,
             Answer: n.Name == lost
-                ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it is the leader that would be replaced"))
+                ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "is the current leader"))
                 : AskAsync(n, ask, budget.Token)))
             .ToArray();
 
-        // Votes that are still open after the verdict keep their deadline: each holds its agent's gate.
+        // Votes that are still pending after the verdict keep their timeout, because each holds its agent's gate.
         _ = Task.WhenAll(asked.Select(a => a.Answer))
             .ContinueWith(_ => budget.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
 
-        // Nothing that a lost leader or a node that all observers miss could say is worth waiting for, except of one that nobody but itself
-        // may follow.
+        // Do not wait for the lost leader or for a node that the observers report as unhealthy. The exception is a last leader that may
+        // still be running, because only that node may be elected.
         var needed = Task.WhenAll(asked
             .Where(a => RecordsAreOutdated || a.Node.Name == Holder
                 || (a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false))
@@ -99,7 +103,7 @@ internal sealed class ElectionBallot(ClusterState state)
             config,
             node => asked.Single(a => a.Node.Name == node.Name).Answer is { IsCompletedSuccessfully: true } answer
                 ? answer.Result
-                : (null, "its agent has not responded yet"),
+                : (null, "has not voted yet"),
             isHealthy);
 
         async Task EnoughAsync()
@@ -125,9 +129,10 @@ internal sealed class ElectionBallot(ClusterState state)
         ElectionNode Voter(NodeConfig node)
         {
             var (report, silence) = answerOf(node);
-            var barred = node.NoFailover ? "it is marked no_failover"
-                : state.SuspendedNodes.TryGetValue(node.Name, out var suspended) ? $"it is {suspended}"
-                : report?.CannotLead;
+            var barred = node.NoFailover ? "is marked no_failover"
+                : state.SuspendedNodes.TryGetValue(node.Name, out var suspended) ? $"is {suspended}"
+                : report?.CannotLead is { } obstacle ? $"cannot become the leader: {obstacle}"
+                : null;
             return new(node.Name, node.FailureDomain, node.Weight, report?.Postgres, silence, barred, isHealthy(node.Name));
         }
     }
@@ -141,11 +146,11 @@ internal sealed class ElectionBallot(ClusterState state)
         }
         catch (PgClusterException e)
         {
-            return (null, $"its agent does not respond: {e.Message}");
+            return (null, $"did not vote: {e.Message}");
         }
         catch (OperationCanceledException)
         {
-            return (null, "its agent did not respond within failover.health_check_timeout");
+            return (null, "did not vote within failover.health_check_timeout");
         }
     }
 }

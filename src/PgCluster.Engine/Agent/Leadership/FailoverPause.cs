@@ -6,7 +6,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Holds the agent's <see cref="FailoverState"/> and applies <see cref="PauseRule"/> whenever it changes. Each change between two paused
+/// Holds the agent's <see cref="FailoverState"/> and applies <see cref="PauseRule"/> whenever it changes. A transition between two paused
 /// states repeats the request, because the earlier pause may have expired.
 /// </summary>
 internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig config, NodeConfig self, TimeProvider time)
@@ -22,8 +22,8 @@ internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig co
     public Task Resuming { get; private set; } = Task.CompletedTask;
 
     /// <summary>
-    /// Makes one move. The requests to pause are sent before this returns. The task never fails: it completes when the poolers have
-    /// answered, and after a resume it says what became of each.
+    /// Applies one transition. Pause requests are sent before this method returns. The task never fails: it completes when the poolers have
+    /// responded, and after a resume it describes the result for each pooler.
     /// </summary>
     public Task<string> Apply(Func<FailoverState, FailoverState> move)
     {

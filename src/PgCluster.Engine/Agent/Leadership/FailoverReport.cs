@@ -13,7 +13,7 @@ internal sealed class FailoverReport(NodeContext node, ElectionBallot ballot)
     /// <summary>When the election began.</summary>
     public (DateTimeOffset At, long Clock) Began { get; } = node.History.Now;
 
-    /// <summary>The id of the entry, and of the decision in etcd.</summary>
+    /// <summary>The id of the history entry, and of the decision in etcd.</summary>
     public string Id => field ??= Guid.CreateVersion7(Began.At).ToString("n");
 
     public void Voted() => Step("vote", string.Join(",", ballot.Verdict!.Candidates.Select(c => c.Node)), ballot.Verdict.Evidence);

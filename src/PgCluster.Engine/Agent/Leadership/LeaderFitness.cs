@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Keeps the clocks of <see cref="StepAsideRule"/> for this node, and checks that stepping aside would give the cluster a primary.
+/// Tracks the timers of <see cref="StepAsideRule"/> for this node, and checks that a standby could be elected if it stepped aside.
 /// </summary>
 internal sealed class LeaderFitness(NodeContext node)
 {
@@ -15,11 +15,12 @@ internal sealed class LeaderFitness(NodeContext node)
     private long? _silentSince;
     private WalPosition? _standbysHave;
 
-    // How often this node stepped aside since it was last healthy or followed another leader.
+    // How often this node has stepped aside since it was last a healthy primary or a standby of another leader.
     private int _inVain;
 
     /// <summary>
-    /// Takes a round's probe. Returns why another node should lead; null when this one does not lead, or should continue to.
+    /// Evaluates a round's probe. Returns why another node should become the leader; null if this node is not the leader or should remain
+    /// it.
     /// </summary>
     public async Task<string?> JudgeAsync(PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
     {
@@ -45,7 +46,7 @@ internal sealed class LeaderFitness(NodeContext node)
             : null;
     }
 
-    /// <summary>If no standby takes over after all, the next deadline is twice as long, so that a long recovery still ends.</summary>
+    /// <summary>Doubles the next deadline, so that a long recovery can still finish if no standby is elected.</summary>
     public void SteppedAside() => _inVain++;
 
     private string? Overdue(PostgresStatus server, TimeSpan deadline, NodeReport[] others)

@@ -6,68 +6,70 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// This node's hold of the leadership: takes it, renews it, and says in time when it cannot be renewed. Whoever runs the server as a
-/// primary does so under <see cref="Token"/>.
+/// This node's leader lease: acquires it, renews it, and reports in time when it cannot be renewed. Code that runs the server as a primary
+/// must do so under <see cref="Token"/>.
 /// </summary>
 internal sealed partial class LeaderLease(
     string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
-    // Heartbeats that may be on their way at once: one that the store has not answered must not hold up the next.
+    // The limit of heartbeats in flight. A heartbeat that etcd has not acknowledged must not delay the next one.
     private const int MostHeartbeats = 4;
 
     private readonly string _node = node;
     private Hold? _hold;
 
-    /// <summary>True while this node leads and can rely on it.</summary>
+    /// <summary>True while this node holds the lease and can rely on it.</summary>
     /// <remarks>
-    /// By the clock, whether or not the keeper has run yet: a process that was frozen must not act on what it held before.
+    /// This reads the clock instead of waiting for the renewal loop, so a process that was frozen cannot act on an expired lease.
     /// </remarks>
     public bool IsHeld => _hold is { Token.IsCancellationRequested: false } hold && IsInTime(hold);
 
-    /// <summary>Cancelled as soon as this node must not work as the leader any more; cancelled already when it does not lead.</summary>
+    /// <summary>Cancelled as soon as this node must stop acting as the leader. Already cancelled if it is not the leader.</summary>
     public CancellationToken Token => _hold is { } hold && IsInTime(hold) ? hold.Token : new CancellationToken(canceled: true);
 
-    /// <summary>The term this node leads in; null when it does not lead.</summary>
+    /// <summary>The current term; null if this node is not the leader.</summary>
     public string? Term => _hold?.Record.Term;
 
-    /// <summary>The timeline on record for this term; 0 when this node does not lead.</summary>
+    /// <summary>The timeline recorded for this term; 0 if this node is not the leader.</summary>
     public int Timeline => _hold?.Record.Timeline ?? 0;
 
-    /// <summary>What a transaction that only the leader may do has as a condition; null when this node does not lead.</summary>
+    /// <summary>The condition for a transaction that only the leader may commit; null if this node is not the leader.</summary>
     public StoreCondition? Holding => _hold is { } hold ? new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt) : null;
 
     /// <summary>
-    /// False while nobody is to take over by himself: then a leader that cannot renew its lease goes on, and its guard leaves it alone.
-    /// Takes effect with the next <see cref="TakeAsync"/> or <see cref="SayAsync"/>, which tell the others.
+    /// False while automatic failover is off. A leader that cannot renew its lease then keeps running, and its watchdog is disarmed. A
+    /// change takes effect with the next <see cref="TakeAsync"/> or <see cref="SayAsync"/>, which record it in etcd for the other nodes.
     /// </summary>
     public bool Enforced { get; set; } = true;
 
     /// <summary>
-    /// Told, once a term, which term is lost and why: the lease could not be renewed in time, or there is no guard and none can be started.
-    /// The server has to stop within <see cref="LeaderTiming.StopBudget"/>.
+    /// Called at most once per term, with the term and the cause, when the lease was not renewed in time or the watchdog cannot be started.
+    /// The server must stop within <see cref="LeaderTiming.StopBudget"/>.
     /// </summary>
     public Action<string, string>? OnLost { get; set; }
 
     /// <summary>
-    /// Asked when half of the lease has gone by without a renewal, and again until there is one: true when every other node promises not to
-    /// let anybody lead for the length of a lease, which then counts like a renewal from the moment of asking. It is told whether the store
-    /// answers and takes no more writes. Null for never.
+    /// The failsafe callback; null for none. It is called repeatedly once half of the lease has passed without a renewal. It returns true
+    /// if every other node promises not to elect a leader for one lease length, which counts as a renewal from the time of the call. Its
+    /// bool argument is true if etcd responds but is full.
     /// </summary>
     public Func<LeaderRecord, bool, CancellationToken, Task<bool>>? AskOthers { get; set; }
 
-    /// <summary>Asks for the lease of a <see cref="TakeAsync"/> that may follow.</summary>
+    /// <summary>Requests the etcd lease for a <see cref="TakeAsync"/> that may follow.</summary>
     public EarlyLease AskEarly(CancellationToken cancellationToken) => new(store.GrantLeaseAsync(timing.TimeToLive, cancellationToken));
 
     /// <summary>
-    /// Takes the leadership. The key must be as it was read, absent included, and <paramref name="conditions"/> must hold;
-    /// <paramref name="operations"/> are done in the same transaction. False when the store said no: nothing was changed.
+    /// Acquires the leader lease in one transaction. Returns false, with etcd unchanged, if the leader key differs from
+    /// <paramref name="current"/> or a condition fails.
     /// </summary>
-    /// <param name="current">The key as it was read; null when it was absent.</param>
-    /// <param name="begins">The record of the new term, which gets its id here.</param>
-    /// <param name="conditions">What must hold besides.</param>
-    /// <param name="operations">What is written besides.</param>
-    /// <param name="cancellationToken">Ends the try; when the key was written by then, it stands until its lease ends.</param>
-    /// <param name="early">What <see cref="AskEarly"/> gave; null to ask now.</param>
+    /// <param name="current">The leader key as it was read; null if it was absent.</param>
+    /// <param name="begins">The record of the new term. Its term id is assigned here.</param>
+    /// <param name="conditions">Additional conditions of the transaction.</param>
+    /// <param name="operations">Additional writes of the transaction.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the attempt. If the key has already been written, it remains until its lease expires.
+    /// </param>
+    /// <param name="early">The result of <see cref="AskEarly"/>; null to request a lease now.</param>
     public async Task<bool> TakeAsync(
         StoreEntry? current, LastLeader begins, IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations,
         EarlyLease? early, CancellationToken cancellationToken)
@@ -83,8 +85,9 @@ internal sealed partial class LeaderLease(
         var hold = new Hold(
             lease, new LeaderRecord(_node, begins.Timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), begins, !Enforced);
 
-        // Before the key: from the moment it stands there the server may be told to accept writes. A deadline that is set already belongs
-        // to a term before, under which the server may be running: until the new key is written, nothing else ends it in time.
+        // Arm the watchdog before writing the key, because the server may accept writes as soon as the key exists. Do not extend an
+        // existing deadline yet: it belongs to an earlier term, in which the server may still be running, and nothing else would stop that
+        // server in time if the key is not written.
         var wasArmed = guard.IsArmed;
         if (hold.IsGuarded && !wasArmed)
         {
@@ -122,8 +125,8 @@ internal sealed partial class LeaderLease(
         }
         catch
         {
-            // Whether the key was written is not known, and the server may be running as a primary: were the key taken away now, another
-            // node could lead at once. It ends by itself, after the guard's deadline.
+            // The key may have been written, and the server may be running as a primary. Revoking the lease would let another node be
+            // elected immediately. Let it expire instead, which happens after the watchdog's deadline.
             await lease.AbandonAsync();
             throw;
         }
@@ -138,8 +141,8 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// Says in the store that the server was stopped for an operation, whose target may take over, or with null that it was not. False when
-    /// this node does not lead any more. One call at a time, as for <see cref="SayAsync"/>.
+    /// Records in etcd that the server was stopped for an operation, whose target may now acquire the lease; null withdraws that. Returns
+    /// false if this node is no longer the leader. Like <see cref="SayAsync"/>, it must not be called concurrently.
     /// </summary>
     public async Task<bool> YieldAsync(string? operationId, CancellationToken cancellationToken)
     {
@@ -148,7 +151,7 @@ internal sealed partial class LeaderLease(
             return false;
         }
 
-        // Before the target can take over, which ends the heartbeats of this term.
+        // Set this first: once the target acquires the lease, the heartbeats of this term are rejected.
         hold.Yields |= operationId is not null;
         var record = hold.Record with { YieldsTo = operationId };
         var commit = await store.CommitAsync(
@@ -166,8 +169,7 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// Writes how far this leader has come, with <paramref name="operations"/>, in one transaction that a leader which was replaced cannot
-    /// do. False when it was.
+    /// Writes this leader's progress and <paramref name="operations"/> in one transaction. Returns false if the leader has been replaced.
     /// </summary>
     public async Task<bool> SayAsync(
         Func<LastLeader, LastLeader> progress, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
@@ -188,8 +190,8 @@ internal sealed partial class LeaderLease(
             [new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()), .. operations],
             cancellationToken);
 
-        // Only when the others know that the end of the lease proves nothing any more; and not beside the keeper, which would set the
-        // deadline again.
+        // Disarm only after etcd has recorded that the expiry of the lease no longer proves that the server is down. The lock keeps the
+        // renewal loop from arming the watchdog again.
         lock (hold.Arming)
         {
             var wasGuarded = hold.IsGuarded;
@@ -204,11 +206,11 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// Gives the leadership back at once, so that somebody else can be elected; only once the server does not run as a primary any more.
-    /// When another node has taken it over already, only this node's own part ends.
+    /// Releases the lease immediately, so that another node can be elected. The server must no longer be running as a primary. If another
+    /// node already holds the lease, only the local state is cleared.
     /// </summary>
-    /// <param name="why">What others are told.</param>
-    /// <param name="cancellationToken">Ends the call to the store; the lease then ends by itself.</param>
+    /// <param name="why">The cause, which is recorded in etcd.</param>
+    /// <param name="cancellationToken">Cancels the etcd request. The lease is still revoked or left to expire.</param>
     public async Task ReleaseAsync(string why, CancellationToken cancellationToken)
     {
         if (Interlocked.Exchange(ref _hold, null) is { } hold)
@@ -216,7 +218,7 @@ internal sealed partial class LeaderLease(
             await hold.EndAsync();
             try
             {
-                // In one step: who sees the key gone finds the reason.
+                // One transaction, so that a reader who sees the key deleted also finds the cause.
                 await store.CommitAsync(
                     [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
                     [
@@ -236,8 +238,8 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// For this node's next agent, which is in another process and takes the leadership up when it has begun its work: from here on it is
-    /// no loss that another term sends heartbeats. <see cref="UntilRelievedAsync"/> says when.
+    /// Prepares for a handoff to this node's next agent process, which acquires the lease when it starts. From now on, heartbeats of
+    /// another term do not mean that the lease is lost. <see cref="UntilRelievedAsync"/> waits for them.
     /// </summary>
     public void AwaitRelief()
     {
@@ -248,14 +250,13 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// True when this node does not lead, or the store still writes its heartbeats: without the store the next agent could not take the
-    /// leadership up.
+    /// True if this node is not the leader, or etcd still accepts its heartbeats. Without etcd a successor could not acquire the lease.
     /// </summary>
     public bool CanBeRelieved => _hold is not { IsReplaced: false } hold || time.GetElapsedTime(hold.HeartbeatAt) < timing.TimeToLive / 2;
 
     /// <summary>
-    /// Renews until another term sends heartbeats; at most for the length of a lease with a store that answers, after which whoever was to
-    /// come has not.
+    /// Keeps renewing until another term sends heartbeats. Assumes that the successor has failed after one lease length during which etcd
+    /// was available.
     /// </summary>
     public async Task UntilRelievedAsync()
     {
@@ -272,7 +273,8 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// Renews no more, and leaves key and guard as they are: this node's next agent takes them over, or the guard stops the server in time.
+    /// Stops renewing, and leaves the key and the watchdog as they are. Either this node's next agent acquires the lease, or the watchdog
+    /// kills the server in time.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -289,7 +291,7 @@ internal sealed partial class LeaderLease(
 
     private TimeSpan LimitOf(Hold hold) => hold.IsGuarded ? timing.StopAfter : timing.TimeToLive;
 
-    /// <summary>Keeps the guard's deadline in step with the lease, and gives up in time when there is no renewal.</summary>
+    /// <summary>The renewal loop: sends heartbeats, extends the watchdog's deadline, and reports in time when the lease is lost.</summary>
     private async Task KeepAsync(Hold hold)
     {
         var armedFor = 0L;
@@ -307,7 +309,7 @@ internal sealed partial class LeaderLease(
                 var isLost = hold.Lease.Lost.IsCancellationRequested;
                 if (!hold.IsGuarded && ensuring.IsFaulted)
                 {
-                    // Found out while nobody was to take over: when somebody may again, it is old.
+                    // Discard an error that occurred while automatic failover was off. It would be outdated when failover is enabled again.
                     ensuring = Task.CompletedTask;
                 }
 
@@ -361,7 +363,7 @@ internal sealed partial class LeaderLease(
 
                 if (isRenewed && hold.IsGuarded && ensuring.IsCompleted)
                 {
-                    // Not waited for: a guard may take longer to start than this lease lasts without a heartbeat.
+                    // Not awaited: starting the watchdog may take longer than the lease lasts without a heartbeat.
                     ensuring = guard.EnsureAsync(hold.Token);
                 }
 
@@ -373,11 +375,11 @@ internal sealed partial class LeaderLease(
         }
         catch (OperationCanceledException) when (hold.Token.IsCancellationRequested)
         {
-            // This node has left the leadership by itself.
+            // This node released the lease.
         }
         finally
         {
-            // Whoever ends this may let go of the guard next.
+            // The caller may dispose the watchdog client as soon as this loop ends.
             await ensuring.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -401,7 +403,7 @@ internal sealed partial class LeaderLease(
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            // Not written, and so no proof; the next one comes soon.
+            // An unwritten heartbeat proves nothing. The next one follows shortly.
             hold.IsStoreFull = e is PgClusterException { Reason: Reason.StoreFull };
         }
     }
@@ -442,7 +444,7 @@ internal sealed partial class LeaderLease(
     [LoggerMessage(2103, LogLevel.Information, "{Node} released the leader lease: {Why}")]
     private partial void LogReleased(string node, string why);
 
-#pragma warning disable CA1001 // Its token outlives it: others hold it.
+#pragma warning disable CA1001 // Other objects keep its token after it is gone.
     private sealed class Hold(IStoreLease lease, LeaderRecord record, LastLeader begins, bool unguarded)
 #pragma warning restore CA1001
     {
@@ -461,31 +463,34 @@ internal sealed partial class LeaderLease(
 
         public LastLeader Said { get; set; } = begins with { Term = record.Term, Unguarded = unguarded };
 
-        /// <summary>True when the server is stopped in time if the lease is not renewed.</summary>
+        /// <summary>True if the server will be stopped in time when the lease is not renewed.</summary>
         public bool IsGuarded { get; set; } = !unguarded;
 
-        /// <summary>Held while the guard's deadline is set or taken away.</summary>
+        /// <summary>Held while the watchdog is armed or disarmed.</summary>
         public Lock Arming { get; } = new();
 
-        /// <summary>Mod-revision of the key as this node wrote it last: another one means that somebody else leads.</summary>
+        /// <summary>
+        /// The mod revision of this node's last write of the leader key. Any other revision means that another node is the leader.
+        /// </summary>
         public long WrittenAt { get; set; }
 
-        /// <summary>Timestamp from which the others' latest promise counts; before any other when they gave none.</summary>
+        /// <summary>The timestamp from which the latest failsafe promise counts; long.MinValue if there was none.</summary>
         public long VouchedAt { get; set; } = long.MinValue;
 
         /// <summary>
-        /// When the latest heartbeat was sent that the store has written; the take was the first, and the lease is older than that.
+        /// When the latest heartbeat that etcd accepted was sent. The acquisition is the first heartbeat; it counts from the grant of the
+        /// lease, which was earlier.
         /// </summary>
         public long HeartbeatAt => Volatile.Read(ref _heartbeatAt);
 
-        /// <summary>True while the store answers that it takes no more writes.</summary>
+        /// <summary>True while etcd rejects writes because it is full.</summary>
         public bool IsStoreFull
         {
             get => _isStoreFull;
             set => _isStoreFull = value;
         }
 
-        /// <summary>True once the store has said that another term sends heartbeats.</summary>
+        /// <summary>True once etcd has shown that another term is sending heartbeats.</summary>
         public bool IsReplaced
         {
             get => _isReplaced;
@@ -493,8 +498,8 @@ internal sealed partial class LeaderLease(
         }
 
         /// <summary>
-        /// True while another term may follow that is nothing to stop the server for: it is stopped for an operation, whose target may take
-        /// over, or this node's next agent is about to.
+        /// True while a new term is expected and is no reason to stop the server: the server is already stopped for an operation's target,
+        /// or this node's next agent is about to acquire the lease.
         /// </summary>
         public bool Yields
         {
@@ -503,14 +508,14 @@ internal sealed partial class LeaderLease(
         }
 
         /// <summary>
-        /// Timestamp from which it is known for the length of a lease that nobody else leads: the store ends the lease by its renewals, and
-        /// the other nodes count from the heartbeats.
+        /// For one lease length after this timestamp, no other node can be the leader. It is the older of the last renewal and the last
+        /// heartbeat, because etcd counts from renewals and the other nodes count from heartbeats.
         /// </summary>
         public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, HeartbeatAt), VouchedAt);
 
         public Task Keeper { get; set; } = Task.CompletedTask;
 
-        /// <summary>The store has written a heartbeat; answers may come in any order.</summary>
+        /// <summary>Records an accepted heartbeat. Responses may arrive in any order.</summary>
         public void HeartbeatWritten(long sentAt)
         {
             lock (_beating)

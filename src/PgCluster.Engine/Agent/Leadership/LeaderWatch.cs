@@ -4,20 +4,20 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Reacts to changes of the leader key and of the published primary, as <see cref="NodeRule.OnNewLeader"/> says. While clients wait for a
-/// failover, an agent with nothing urgent to do starts no extra round, and so leaves etcd and the new primary to the winner.
+/// Reacts to changes of the leader key and the primary key, as <see cref="NodeRule.OnNewLeader"/> decides. While clients wait for a
+/// failover, an agent without urgent work starts no extra round, so that it does not compete with the winner for etcd and the new primary.
 /// </summary>
 internal sealed class LeaderWatch(NodeContext node, NodeElection election)
 {
     private bool _hasLeaderLeft;
 
-    // False when this node has done all that the current leader needs of it.
+    // False when this node needs to do nothing more for the current leader.
     private volatile bool _awaitsPublication = true;
 
     /// <summary>The reactions that are still running.</summary>
     public Task Unfinished { get; private set; } = Task.CompletedTask;
 
-    /// <summary>True once after the leader key was deleted.</summary>
+    /// <summary>Returns true once after the leader key has been deleted.</summary>
     public bool TakeLeaderLeft() => Interlocked.Exchange(ref _hasLeaderLeft, false);
 
     public void OnLeaderKey(StoreEvent seen, CancellationToken cancellationToken)
@@ -25,7 +25,7 @@ internal sealed class LeaderWatch(NodeContext node, NodeElection election)
         var leader = seen is StoreEvent.Put ? LeaderRecord.FromJson(seen.After?.Value) : null;
         if (leader is { YieldsTo: not null })
         {
-            // No other node leads yet, and a round would hold the gate just when the order to take over comes.
+            // There is no new leader yet, and a round would hold the gate just when the promote command arrives.
             return;
         }
 
@@ -55,7 +55,7 @@ internal sealed class LeaderWatch(NodeContext node, NodeElection election)
         var isDone = false;
         try
         {
-            // A vote or a promotion that is under way ends first, and leaves the server's state behind.
+            // Wait for the gate: a vote or promotion in progress finishes first and updates the server's status.
             using var gate = await node.EnterAsync(cancellationToken);
             var address = NodeContext.TextOf(node.UpstreamOf(leader));
             isDone = NodeRule.OnNewLeader(node.Self.Name, leader, address, node.Status, node.Lease.IsHeld, node.Jobs.Current?.Info) switch
@@ -70,7 +70,7 @@ internal sealed class LeaderWatch(NodeContext node, NodeElection election)
         }
         catch (OperationCanceledException)
         {
-            // The agent ends.
+            // The agent is stopping.
         }
         finally
         {
@@ -84,7 +84,7 @@ internal sealed class LeaderWatch(NodeContext node, NodeElection election)
 
     private async Task<bool> FollowAsync(CancellationToken cancellationToken)
     {
-        // Read again: the event may be late, and be about a leader that this node has voted against since.
+        // Read the key again. The event may be late, and this node may have voted to replace that leader since.
         if (await node.Store.GetLeaderAsync(cancellationToken) is not { } leader
             || leader.Node == node.Self.Name || leader.Term == election.VotedAgainst)
         {

@@ -4,16 +4,16 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>This node's part in elections: the one that it holds, and its vote in those of every node.</summary>
+/// <summary>Holds this node's elections, and casts its vote in the elections of every node.</summary>
 internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
 {
-    // The winner needs a moment, and asking for votes again and again would only cost it time.
+    // The winner needs time to acquire the lease, and repeated vote requests would only delay it.
     private static readonly TimeSpan BetweenElections = TimeSpan.FromMilliseconds(500);
 
-    // The term of the lost leader for which the history says that no node may take over.
+    // The lost term for which the history already records that no standby can be promoted.
     private string? _reportedAbout;
 
-    /// <summary>The term of the silent leader whose key was still there at this node's last vote.</summary>
+    /// <summary>The term of the silent leader whose key still existed at this node's last vote.</summary>
     public string? VotedAgainst { get; private set; }
 
     /// <summary>Waits for this node's turn. Returns the ballot; null when no election may be held.</summary>
@@ -31,7 +31,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
             : new ElectionBallot(state) { Holder = node.Self.Name, RecordsAreOutdated = node.Records.IsOutdated };
     }
 
-    /// <summary>Collects the votes. True when this node has won and has all the WAL that it needs.</summary>
+    /// <summary>Collects the votes. Returns true if this node has won and has all the WAL that it needs.</summary>
     public async Task<bool> WinsAsync(ElectionBallot ballot, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)
     {
         var verdict = await ballot.VoteAsync(
@@ -39,7 +39,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
             null, node.IsHealthy, node.Time, cancellationToken);
         if (verdict.Winner != node.Self.Name)
         {
-            var candidates = string.Join("; ", verdict.Candidates.Select(c => $"{c.Node}: {string.Join(", ", c.Reasons)}"));
+            var candidates = string.Join("; ", verdict.Candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"));
             NodeLog.Election(node.Logger, verdict.Winner ?? "none", verdict.Evidence, candidates);
             if (verdict.Winner is null)
             {
@@ -60,7 +60,10 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         return true;
     }
 
-    /// <summary>Waits until a silent leader's lease is over. Returns the leader key as the winner must find it; null for absent.</summary>
+    /// <summary>
+    /// Waits until a silent leader's lease has expired. Returns the leader key that the winner's transaction must find; null if it must be
+    /// absent.
+    /// </summary>
     public async Task<StoreEntry?> UntilLeaseIsOverAsync(ElectionBallot ballot, CancellationToken cancellationToken)
     {
         if (ballot.State.Leader is not { } silent
@@ -69,7 +72,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
             return ballot.State[StoreKeys.Leader];
         }
 
-        // etcd may expire the lease meanwhile, which is as good.
+        // etcd may expire the lease during the wait, which is equally valid.
         await Task.Delay(left, node.Time, cancellationToken);
         return await node.Store.GetAsync(StoreKeys.Leader, cancellationToken) is null ? null : ballot.State[StoreKeys.Leader];
     }
@@ -84,7 +87,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         await Task.WhenAll(probe, read);
         var (status, state) = (await probe, await read);
 
-        // Read again: during a slow probe the leader may have sent heartbeats.
+        // Read etcd again: the leader may have sent heartbeats during a slow probe.
         if (state[StoreKeys.Leader] is not null
             && (state.Leader is not { } leader
                 || !IsKilled(leader, await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken))))
@@ -103,7 +106,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         VotedAgainst = state.Leader?.Term;
         if (job is not null && !job.Info.OnlyStarts())
         {
-            // A stopped former primary counts as a vote, so no job may attach it to the lost leader afterwards.
+            // A stopped former primary counts as a vote, so no job may connect it to the lost leader afterwards.
             _ = node.Jobs.CancelAsync(job, new JobCancellation("the cluster has no leader, and this node must vote in an election"));
             await node.Jobs.UntilEndedAsync(job, new LeaderTiming(node.Config.Leader.Ttl).StopBudget, cancellationToken);
             status = await node.Server.ProbeAsync(cancellationToken);
@@ -123,7 +126,9 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         return node.Describe(status);
     }
 
-    /// <summary>Only standbys hold elections. Where none runs, a node that has none says that no node can take over.</summary>
+    /// <summary>
+    /// Reports that no standby can be promoted when none is running. Only standbys hold elections, so no election would report it.
+    /// </summary>
     public async Task ReportIfNoStandbyAsync(ClusterState state, CancellationToken cancellationToken)
     {
         var began = node.History.Now;
@@ -137,12 +142,13 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
 
     private PgClusterException Refusal(string why) => new(Reason.PlanStale, why) { Target = node.Self.Name };
 
-    /// <summary>True when the leader has been silent for so long that its guard has killed its server.</summary>
+    /// <summary>True if the leader has been silent for so long that its watchdog has killed its server.</summary>
     private bool IsKilled(LeaderRecord leader, ClusterState state) =>
         node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero;
 
     /// <summary>
-    /// Records once for each loss that no node may take over; not after the first elections, which may have been too early.
+    /// Records once per lost term that no standby can be promoted. The first elections are not reported, because other nodes may not have
+    /// been ready.
     /// </summary>
     private async Task ReportNoWinnerAsync(
         LastLeader lost, ElectionVerdict verdict, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)

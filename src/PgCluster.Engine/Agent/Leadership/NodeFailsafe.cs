@@ -4,17 +4,18 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// leader.failsafe: a leader that has lost the store asks every other agent whether it knows no other leader. Who says so promises that it
-/// neither votes nor is elected for the length of a lease, so that the store's silence, or the end of a lease in it, makes nobody else the
-/// leader meanwhile. An agent that does not answer counts as a refusal. Without the rule a leader asks where the store is full: it answers,
-/// nobody can be elected in it, and a primary that stopped would be down until somebody made room.
+/// Implements leader.failsafe. A leader that cannot reach etcd asks every other agent to confirm that it knows no other leader. An agent
+/// that confirms promises not to vote or be elected for one lease length, so no other node can become the leader even if the lease expires
+/// in etcd. No response counts as a refusal.
+/// A leader also asks without the option when etcd is full. No election can succeed then, so a primary that stopped would stay down until
+/// an operator freed space.
 /// </summary>
 internal sealed class NodeFailsafe
 {
     private readonly NodeContext _node;
 
-    // A promise and a vote exclude each other. The agent's gate is not for this: a look that waits for a store that is gone holds it for
-    // too long.
+    // Keeps promises and votes mutually exclusive. The agent's gate is unsuitable: a round holds it for too long while it waits for an
+    // unreachable etcd.
     private readonly Lock _sync = new();
 
     private long? _promisedAt;
@@ -27,7 +28,7 @@ internal sealed class NodeFailsafe
         node.Lease.AskOthers = AskAsync;
     }
 
-    /// <summary>True while this node has promised a leader to let nobody else lead.</summary>
+    /// <summary>True while this node has promised not to elect another leader.</summary>
     public bool IsPromised
     {
         get
@@ -39,7 +40,7 @@ internal sealed class NodeFailsafe
         }
     }
 
-    /// <summary>As if it had just promised: an agent does not know what the one before it has promised until now.</summary>
+    /// <summary>Acts as if this agent had just promised, because the previous agent process may have.</summary>
     public void GoOn()
     {
         lock (_sync)
@@ -49,8 +50,8 @@ internal sealed class NodeFailsafe
     }
 
     /// <summary>
-    /// What a look has found in the store: only for the leader that this agent saw there last will it vouch, and not when it has voted
-    /// since. That the key is gone says nothing against a leader which cannot renew it.
+    /// Records the leader that a round read from etcd. This agent confirms only that leader, and only if it has not voted since. A missing
+    /// key changes nothing: it is expected when the leader cannot renew its lease.
     /// </summary>
     public void Saw(LeaderRecord? leader)
     {
@@ -60,8 +61,8 @@ internal sealed class NodeFailsafe
         }
     }
 
-    /// <summary>Before a vote: whoever led is not vouched for any more.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> while this node has promised otherwise.</exception>
+    /// <summary>Called before a vote. The last leader is no longer confirmed afterwards.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> while a promise is in effect.</exception>
     public void BeginVote()
     {
         lock (_sync)

@@ -4,18 +4,18 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Has this node's guard started ahead of time, because a takeover must not wait for a process. Beside the agent's looks: a node without a
-/// guard must not lead, and everything else it has to do all the same, to stop a server that does not lead above all.
+/// Starts this node's software watchdog in advance, so that a failover does not wait for a process to start. It runs in the background: a
+/// node without a watchdog must not become the leader, but must still do its other work, above all stop a primary that is not the leader.
 /// </summary>
 internal sealed class NodeGuard(ILeaderGuard guard, ILogger logger)
 {
-    /// <summary>Why this node must not lead as it is; null when it may, as far as is known.</summary>
+    /// <summary>Why this node cannot become the leader; null if no obstacle is known.</summary>
     public string? Obstacle { get; private set; }
 
-    /// <summary>The latest try to see to it that the guard runs.</summary>
+    /// <summary>The latest attempt to start the watchdog.</summary>
     public Task Ensuring { get; private set; } = Task.CompletedTask;
 
-    /// <summary>Sees to it that the guard runs, unless that is under way; returns at once.</summary>
+    /// <summary>Starts the watchdog if necessary, unless an attempt is in progress. Returns immediately.</summary>
     public void Ensure(CancellationToken cancellationToken)
     {
         if (Ensuring.IsCompleted)

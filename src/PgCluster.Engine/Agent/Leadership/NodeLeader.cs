@@ -3,22 +3,24 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>How a node takes the leadership for the server that it has, and what it writes to etcd while it leads.</summary>
+/// <summary>Acquires the leader lease for a server that is or was the primary, and writes the leader's records to etcd.</summary>
 internal sealed class NodeLeader(
     NodeContext node, SynchronousStandbyLoop synchronous, PrimaryStartCheck startCheck, NodeStepDown stepDown, ServerStart start)
 {
-    /// <summary>The server as it last served, and the policy of its commits then: a crash is judged by them. Null before that.</summary>
+    /// <summary>
+    /// The server's status and synchronous policy when it last served clients; null before that. They decide how a crash is handled.
+    /// </summary>
     public (PostgresStatus Server, SynchronousPolicyRecord? Policy)? LastServing { get; private set; }
 
     /// <summary>
-    /// Takes the leadership for a server that is, or was, the primary. False when another node has it, the store has changed, or the server
+    /// Acquires the lease for a server that is or was the primary. Returns false if another node holds it, etcd has changed, or the server
     /// lacks WAL.
     /// </summary>
     public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         var ballot = await ElectionBallot.ReadAsync(node.Store, node.Config, cancellationToken);
 
-        // Read again: whoever has led since the look that brought this about has what this server may lack.
+        // Check again: a node that became the leader since the round's read may have WAL that this server lacks.
         var now = new NodeSituation(node.Self.Name, status)
         {
             Cluster = ballot.State.Cluster,
@@ -32,7 +34,7 @@ internal sealed class NodeLeader(
             return false;
         }
 
-        // With the leadership, not after it: from a leader that dies before its first word nobody could take over.
+        // Record the policy in the same transaction. If the leader died before its first update, no standby could be elected.
         var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary
             ? synchronous.Look(status, ballot.State.Synchronous).Record
             : null;
@@ -46,7 +48,7 @@ internal sealed class NodeLeader(
             early: null, cancellationToken);
     }
 
-    /// <summary>What makes the cluster the database system that its leader serves, where nobody has said yet which one it is.</summary>
+    /// <summary>The write that records the server's system identifier as the cluster's, if none is recorded yet.</summary>
     public IReadOnlyList<StoreOperation> Identify(ClusterIdentity? known, PostgresStatus status) =>
         known is null && status.SystemIdentifier is { } system
             ? [
@@ -57,12 +59,12 @@ internal sealed class NodeLeader(
             : [];
 
     /// <summary>
-    /// Takes the leadership for a server that runs as a primary already. Where it has no guard that server is stopped, unless nobody may
-    /// take over from it: once another node leads nothing would stop it in time.
+    /// Acquires the lease for a server that is already running as a primary. If the watchdog cannot be started, the server is stopped,
+    /// because nothing would stop it in time once another node is elected. It keeps running if no other node may be elected.
     /// </summary>
     public async Task LeadRunningAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        // No longer than until the next look is due, which may find that another node leads.
+        // Wait only until the next round is due, because that round may find another leader.
         var ensured = node.Guard.Ensuring;
         await Task.WhenAny(ensured, Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken));
         if (!ensured.IsCompleted)
@@ -83,17 +85,17 @@ internal sealed class NodeLeader(
         }
     }
 
-    /// <summary>Starts the server that this agent has stopped for a restart; the node leads all the while.</summary>
+    /// <summary>Starts the server that this agent stopped for a restart. The node keeps the lease throughout.</summary>
     public RunningJob ComeBack()
     {
-        // Its standbys need a while to find it again: commits wait for them as for those of a new leader.
+        // The standbys need time to reconnect, so they get the same grace period as after a failover.
         synchronous.ExpectStandbys();
         return start.AsPrimary(null, CancellationToken.None);
     }
 
     /// <summary>
-    /// Publishes this node as the primary outside an operation. The decision must stand as it was read: a primary that is being replaced
-    /// must not publish itself over its successor.
+    /// Publishes this node as the primary outside an operation. The decision key must be unchanged, so that a primary that is being
+    /// replaced cannot overwrite its successor's address.
     /// </summary>
     public async Task PublishAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
@@ -115,9 +117,10 @@ internal sealed class NodeLeader(
     }
 
     /// <summary>
-    /// What a leader says at each look: how far it has come, and the synchronous policies under which a commit may have been acknowledged.
+    /// Writes the leader's records in each round: its WAL position, and the synchronous policies under which a commit may have been
+    /// acknowledged.
     /// </summary>
-    /// <param name="recorded">The policies on record, as this round has read them.</param>
+    /// <param name="recorded">The recorded policies, as this round has read them.</param>
     public async Task SpeakAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
     {
         LastServing = (status, recorded);
@@ -145,8 +148,8 @@ internal sealed class NodeLeader(
     };
 
     /// <summary>
-    /// True when a step-down beside this round has stopped the server that the round found running. One that still runs was started by an
-    /// operator.
+    /// True if a background step-down has stopped the server since this round's probe. If the server is still running, an operator has
+    /// started it again.
     /// </summary>
     private async Task<bool> HasSteppedDownSinceAsync(PostgresStatus probed, CancellationToken cancellationToken)
     {

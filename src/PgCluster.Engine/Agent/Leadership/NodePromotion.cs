@@ -5,13 +5,13 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>How a standby takes the leader lease and is promoted, in an automatic or a planned failover.</summary>
+/// <summary>Acquires the leader lease for a standby and promotes it, in an automatic or a planned failover.</summary>
 internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeStepDown stepDown, SynchronousStandbyLoop synchronous)
 {
     /// <summary>
-    /// Takes the leadership for the winner of an election. False when the store has changed, or the server is no standby.
+    /// Acquires the lease for the winner of an election. Returns false if etcd has changed or the server is not a standby.
     /// </summary>
-    /// <param name="leaderKey">The leader key as it must still be; null for absent.</param>
+    /// <param name="leaderKey">The leader key that the transaction must find; null if it must be absent.</param>
     public async Task<bool> TakeLeaseAsElectedAsync(
         ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus standby, EarlyLease lease,
         CancellationToken cancellationToken) =>
@@ -20,7 +20,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
             WalPosition.Of(standby),
             ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken);
 
-    /// <summary>Promotes a standby that the leader key already names. False when the lease could not be taken up.</summary>
+    /// <summary>Promotes a standby that the leader key already names. Returns false if the lease could not be reacquired.</summary>
     public async Task<bool> FinishAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         var (name, server) = (node.Self.Name, situation.Server);
@@ -46,8 +46,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
     }
 
     /// <summary>
-    /// Decides a running operation for this node and takes the leadership, in one transaction: from here on nothing but this server's own
-    /// failure keeps it from becoming the primary, also when the caller is gone.
+    /// Decides a running operation in favor of this node and acquires the lease, in one transaction. After that, only a failure of this
+    /// server can prevent the promotion, even if the caller dies.
     /// </summary>
     public async Task<OperationDecision> DecideForSelfAsync(
         OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
@@ -55,7 +55,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         var lease = node.Lease.AskEarly(cancellationToken);
         await using var unclaimed = lease;
 
-        // The caller's probe may be from before the old primary's last WAL, and the position of the fork goes on record.
+        // Probe again: the caller's probe may predate the old primary's last WAL, and the fork position is recorded in etcd.
         var probe = node.Server.ProbeAsync(cancellationToken);
         var read = ElectionBallot.ReadAsync(node.Store, node.Config, cancellationToken);
         await Task.WhenAll(probe, read);
@@ -81,7 +81,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
             };
         }
 
-        // A leader that did not stop for this operation may be writing.
+        // A leader that did not stop for this operation may still be accepting writes.
         if (ballot.State.Leader is { } other && other.Node != node.Self.Name && other.YieldsTo != operation.Id)
         {
             throw new PgClusterException(
@@ -105,17 +105,17 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
                 Reason.LockLost, $"cannot promote {node.Self.Name}: operation {operation.Id} no longer holds the cluster lock");
     }
 
-    /// <summary>Takes the leadership for a server that is going to be promoted.</summary>
+    /// <summary>Acquires the lease for a server that is about to be promoted.</summary>
     /// <param name="fork">Where the server's WAL ends; null when that is unknown.</param>
     private async Task<bool> TakeLeaseAsync(
         ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus before, WalPosition? fork,
         StoreCondition condition,
         EarlyLease lease, CancellationToken cancellationToken)
     {
-        // It runs, even if the job that started it was cancelled: from here on its end is a crash.
+        // The server is running, even if its start job was cancelled. From now on, an exit is a crash.
         node.Intend(i => i.Started());
 
-        // The earlier policies stay on record for standbys that have yet to reach the fork.
+        // Keep the earlier policies recorded for standbys that have not reached the fork position yet.
         var own = await synchronous.PrepareAsync(before, ballot, cancellationToken);
         var earlier = ballot.State.Synchronous ?? SynchronousList.None.Of(ballot.LastLeader?.Node ?? "", 0);
         var policy = own.Of(node.Self.Name, decided.Timeline).Before(fork is null ? earlier : earlier.EndedAt(fork));
@@ -129,7 +129,10 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
             lease, cancellationToken);
     }
 
-    /// <summary>Promotes the server and publishes it; only as the leader. Starts no round: the poolers come first.</summary>
+    /// <summary>
+    /// Promotes the server and publishes its address. Requires the lease. It does not wake the main loop, because resuming the poolers is
+    /// more urgent.
+    /// </summary>
     public async Task<Promotion> PromoteAndPublishAsync(OperationDecision decided, PostgresStatus before)
     {
         var began = node.Time.GetTimestamp();
@@ -140,15 +143,15 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         }
         catch (PgClusterException e)
         {
-            // Half promoted is as good as promoted: it must not run when somebody else leads.
+            // A partly promoted server may already accept writes, so it must be stopped before another node is elected.
             await stepDown.RunAsync($"the promotion failed: {e.Message}");
             throw;
         }
 
         var promoted = node.Time.GetElapsedTime(began);
 
-        // One write and no look first: clients wait for it. Its report goes with it, so that standbys which see the key find the node to be
-        // a primary.
+        // Clients are waiting, so publish in one write and without another probe. The node's report is part of that write, so that standbys
+        // that see the key also see that the node is a primary.
         var now = node.Status = before with
         {
             Role = NodeRole.Primary,

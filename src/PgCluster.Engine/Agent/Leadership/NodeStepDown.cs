@@ -3,7 +3,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>How a node stops leading. The order is always the same: stop the server, write standby.signal, release the lease.</summary>
+/// <summary>Steps down as the leader. The order is always: stop the server, write standby.signal, release the lease.</summary>
 internal sealed class NodeStepDown(NodeContext node)
 {
     /// <summary>The latest step-down that <see cref="Begin"/> started.</summary>
@@ -11,28 +11,32 @@ internal sealed class NodeStepDown(NodeContext node)
 
     private TimeSpan StopBudget => new LeaderTiming(node.Config.Leader.Ttl).StopBudget;
 
-    /// <summary>Steps down beside the main loop and without the gate, for a term whose lease is lost. A later term is left alone.</summary>
+    /// <summary>Steps down in the background and without the gate, for a term whose lease is lost. A later term is not released.</summary>
     public void Begin(string why, string term) =>
         Unfinished = Task.Run(() => StopAndReleaseAsync(why, term, node.Jobs.CancelAsync(why)), CancellationToken.None);
 
-    /// <summary>Stops a server that must not run as the primary: by a fast shutdown if that is quick, else by a kill.</summary>
-    /// <param name="why">What the other nodes are told.</param>
+    /// <summary>
+    /// Stops a server that must not run as the primary. Tries a fast shutdown first, and kills the server if that is too slow.
+    /// </summary>
+    /// <param name="why">The cause, which is recorded in etcd.</param>
     public Task RunAsync(string why) => StopAndReleaseAsync(why, null, node.Jobs.CancelAsync(why));
 
-    /// <summary>The same for a job, which cannot wait for its own end.</summary>
+    /// <summary>Like <see cref="RunAsync"/>, for use inside a job, which cannot wait for its own cancellation.</summary>
     public Task RunInJobAsync(string why) => StopAndReleaseAsync(why, null, Task.CompletedTask);
 
-    /// <summary>For a server that has crashed or must not start.</summary>
+    /// <summary>Steps down when the server has crashed or must not start.</summary>
     public async Task KillAndReleaseAsync(string why, CancellationToken cancellationToken)
     {
-        // Backends outlive their postmaster for a moment, and may commit in it.
+        // Backends outlive their postmaster briefly, and can still commit.
         await KillAsync();
         await node.MarkDeposedAsync();
         node.LeaderlessSince = node.Time.GetTimestamp();
         await node.Lease.ReleaseAsync(why, cancellationToken);
     }
 
-    /// <summary>For a node that shuts down. Its lease is still renewed, so the shutdown checkpoint may take its time.</summary>
+    /// <summary>
+    /// Steps down when the node shuts down. The lease is still being renewed, so the shutdown checkpoint may take longer.
+    /// </summary>
     public async Task ShutDownAsync(string why)
     {
         await FastShutdown.OrImmediateAsync(node, node.Config.Failover.MigrateTimeout);
@@ -48,7 +52,7 @@ internal sealed class NodeStepDown(NodeContext node)
         using var budget = new CancellationTokenSource(StopBudget, node.Time);
         try
         {
-            // A start that has not yet created its postmaster would otherwise do so after the stop.
+            // Wait for the cancelled job. Otherwise a start job could launch its postmaster after the stop.
             await jobEnded.WaitAsync(budget.Token);
             await node.Server.Process.StopAsync(ShutdownMode.Fast, budget.Token);
         }
@@ -77,7 +81,9 @@ internal sealed class NodeStepDown(NodeContext node)
         node.Wake();
     }
 
-    /// <summary>A killed process that waits for a hung disk does not exit, but it never runs again either.</summary>
+    /// <summary>
+    /// Kills the server, with a timeout. A killed process that is blocked on a hung disk does not exit, but never runs again.
+    /// </summary>
     private async Task KillAsync()
     {
         using var budget = new CancellationTokenSource(StopBudget, node.Time);

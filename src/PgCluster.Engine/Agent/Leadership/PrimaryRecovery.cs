@@ -3,14 +3,14 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Applies <see cref="CrashRule"/> to a primary that is down, and starts it in place if its WAL is complete.</summary>
+/// <summary>Applies <see cref="CrashRule"/> to a primary that is down, and restarts it in place if its WAL is complete.</summary>
 internal sealed class PrimaryRecovery(
     NodeContext node, NodeLeader leader, NodeStepDown stepDown, ServerStart start, PrimaryStartCheck check)
 {
-    // When the server was started in place after a crash.
+    // The timestamps of in-place restarts after a crash.
     private readonly List<long> _restarts = [];
 
-    /// <summary>True when the probe shows a crash, and what the previous round found is enough to decide for a failover.</summary>
+    /// <summary>True if the probe shows a crash, and the previous round's facts are enough to decide on a failover.</summary>
     public bool ReleasesAtOnce(PostgresStatus server) =>
         leader.LastServing is { } last && NodeRule.HasCrashed(server, last.Server.PostmasterPid) && !node.Intent.StoppedByAgent
         && node.Lease is { IsHeld: true, Enforced: true } && ReleasesLeadership(last.Policy);
@@ -18,11 +18,13 @@ internal sealed class PrimaryRecovery(
     public bool ReleasesLeadership(SynchronousPolicyRecord? policy) => CrashRule.ReleasesLeadership(
         node.Config, node.Self, policy, leader.LastServing?.Server, _restarts.Select(restart => node.Time.GetElapsedTime(restart)));
 
-    /// <summary>Takes up the lease that a previous agent of this node held. False when that is refused.</summary>
+    /// <summary>Reacquires the lease that this node's previous agent held. Returns false if that fails.</summary>
     public async Task<bool> EnsureLeaseAsync(PostgresStatus server, CancellationToken cancellationToken) =>
         node.Lease.IsHeld || await leader.LeadAsync(server, cancellationToken);
 
-    /// <summary>No node leads, and the stopped server was the last primary: takes the leadership and starts the server.</summary>
+    /// <summary>
+    /// Acquires the lease and starts the server. For a stopped server that was the last primary, when there is no leader.
+    /// </summary>
     public async Task LeadAgainAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         if (await leader.LeadAsync(situation.Server, cancellationToken) && !await FindLostWalAsync(situation, cancellationToken))
@@ -31,7 +33,7 @@ internal sealed class PrimaryRecovery(
         }
     }
 
-    /// <summary>This node leads: starts its server again.</summary>
+    /// <summary>Restarts the server while this node holds the lease.</summary>
     public async Task RestartInPlaceAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         if (await FindLostWalAsync(situation, cancellationToken))
@@ -48,11 +50,13 @@ internal sealed class PrimaryRecovery(
         start.AsPrimary($"{what}: {situation.Server.Evidence}", cancellationToken);
     }
 
-    /// <summary>True, and the leadership is released, when the stopped server lacks WAL. The lease keeps elections off meanwhile.</summary>
+    /// <summary>
+    /// Releases the lease and returns true if the stopped server lacks WAL. The lease prevents elections during the check.
+    /// </summary>
     private async Task<bool> FindLostWalAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        // An agent that has not seen the server run cannot know what has happened to its disk. After etcd has gone back, the
-        // reports there may be as old as the records.
+        // Ask the other agents directly in two cases. An agent that has not seen the server run cannot know what happened to its disk. And
+        // after etcd has reverted to an older state, the reports in it may be as old as the records.
         var objection = leader.LastServing is null || node.Records.IsOutdated
             ? await check.CompareWithPeersAsync(situation.Server, situation.LastLeader, cancellationToken)
             : await check.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken);

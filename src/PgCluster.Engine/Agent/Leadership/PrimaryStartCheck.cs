@@ -13,14 +13,14 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
 
     private string? _logged;
 
-    /// <summary>Compares the stopped server with the record and with the reports in the store. Returns the objection, or null.</summary>
+    /// <summary>Compares the stopped server with the leader's record and the reports in etcd. Returns the objection, or null.</summary>
     public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken) =>
         Compare(server, last, await node.Store.GetReportsAsync(cancellationToken));
 
     /// <summary>
-    /// Compares the stopped server with what the other agents answer, and returns the objection or null. After a power cut they start
-    /// one after another. Commits that wait for a standby cannot succeed before the first one runs, so that wait may be long. The
-    /// others then get a few seconds: a node that stays away must not keep the primary down.
+    /// Compares the stopped server with the other agents' responses. Returns the objection, or null. After a power cut the agents start one
+    /// after another. The wait for the first standby may be long, because synchronous commits cannot succeed without it anyway. The others
+    /// then get a few seconds, so that a node that stays down does not keep the primary down.
     /// </summary>
     public async Task<string?> CompareWithPeersAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
     {
@@ -44,7 +44,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
     }
 
     /// <summary>
-    /// The node's report once it states all of its WAL, else its latest one when the token ends; null when it never answered.
+    /// Polls a node until its report includes all of its WAL. On cancellation, returns its latest report; null if it never responded.
     /// </summary>
     private async Task<NodeReport?> AskAsync(string name, CancellationToken cancellationToken)
     {
@@ -55,7 +55,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
             {
                 report = await node.Peers.Node(name).GetStatusAsync(cancellationToken);
 
-                // A standby that is down, starting or slow to answer reports only its last restartpoint.
+                // A standby that is down, starting or slow to respond reports only its last restartpoint.
                 if (report.Postgres is not { Role: NodeRole.Standby, Restoring: false } || CommitQuorum.IsStandby(report.Postgres))
                 {
                     break;

@@ -4,8 +4,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Lets the winner of an election stream from a standby that has more WAL but may not lead. That standby has voted, so it passes on
-/// nothing new from the last leader.
+/// Lets the winner of an election stream from a standby that has more WAL but is not eligible. That standby has voted, so it receives no
+/// new WAL from the last leader.
 /// </summary>
 internal sealed class WalFetch(NodeContext node)
 {
@@ -18,7 +18,7 @@ internal sealed class WalFetch(NodeContext node)
         var wanted = WalPosition.Of(vote);
         NodeLog.FetchingWal(node.Logger, wanted, source);
 
-        // The gate keeps the votes of other agents' elections from detaching the server again.
+        // Hold the gate, so that a vote in another agent's election cannot detach the server again.
         using var gate = await node.EnterAsync(cancellationToken);
         var leader = await node.Store.GetLeaderAsync(cancellationToken);
         var status = await node.ProbeAsync(cancellationToken);

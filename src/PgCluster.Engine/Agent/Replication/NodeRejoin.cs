@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Brings a node's server back as a standby of the leader.</summary>
+/// <summary>Rejoins a node's server as a standby of the leader.</summary>
 internal sealed class NodeRejoin(NodeContext node)
 {
     private const int MostFollowsInVain = 3;
@@ -12,16 +12,16 @@ internal sealed class NodeRejoin(NodeContext node)
 
     private readonly RejoinPause _pause = new(node.Time);
 
-    // When a standby that served reads was stopped for a new copy in vain; 0 for never.
+    // When a readable standby was last stopped for a base backup that then failed; 0 for never.
     private long _copyFailedAt;
 
     // The latest term in which this server streamed from the leader.
     private string? _streamedIn;
 
-    // How often the standby was pointed to the leader, with nothing known against it, since it last streamed.
+    // How often the standby was repointed to the leader without a known obstacle since it last streamed.
     private int _followsInVain;
 
-    // False while a base backup, also one of a previous agent, may have left a directory beside the data directory.
+    // False while a base backup, including one by a previous agent, may have left a directory next to the data directory.
     private bool _isCleanedUp;
 
     /// <summary>Keeps a running standby pointed to the leader.</summary>
@@ -31,7 +31,7 @@ internal sealed class NodeRejoin(NodeContext node)
         var streams = situation.Server.UpstreamAddress == NodeContext.TextOf(leader);
         if (streams)
         {
-            // A timeline that the server begins later in this term was never the cluster's.
+            // Remember the term: any timeline that this server starts later in this term was never the cluster's.
             (_streamedIn, _followsInVain) = (situation.Leader!.Term, 0);
 
             // A cancelled job may have started it.
@@ -72,7 +72,7 @@ internal sealed class NodeRejoin(NodeContext node)
             return;
         }
 
-        // Positions do not show everything: the leader may have written other WAL at the same ones, after its disk lost some.
+        // Positions can be misleading: after losing WAL on its disk, the leader may have written different WAL at the same positions.
         if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.NotStreaming && ++_followsInVain == MostFollowsInVain)
         {
             const string Why = "it is not streaming, although its WAL is not ahead of the primary's; check its PostgreSQL log, "
@@ -80,7 +80,7 @@ internal sealed class NodeRejoin(NodeContext node)
             AskForRepair(new(RejoinMethod.Impossible, Why), situation.Leader, began);
         }
 
-        // It serves reads as it is: where it cannot be copied (a full disk) it is not stopped for that again and again.
+        // This standby still serves reads. If its base backup fails (a full disk, for example), do not stop it again and again.
         var serves = plan.Method == RejoinMethod.Clone && situation.Server.State == NodeState.NotStreaming;
         if (serves && _copyFailedAt != 0 && node.Time.GetElapsedTime(_copyFailedAt) < BetweenCopies)
         {
@@ -94,7 +94,7 @@ internal sealed class NodeRejoin(NodeContext node)
             {
                 var outcome = await BringBackAsync(job, plan, leader, rules.BaseBackup, hasData, token);
 
-                // A standby that streams again as before is no news.
+                // A standby that simply resumes streaming needs no history entry.
                 if (outcome.Method != RejoinMethod.Follow || situation.Server.Role == NodeRole.Primary)
                 {
                     Record(plan, outcome, situation.Leader, began);
@@ -117,7 +117,7 @@ internal sealed class NodeRejoin(NodeContext node)
         }, cancellationToken);
     }
 
-    /// <summary>What <see cref="RejoinRule"/> decides by, and what a new copy would bring over where the upstream says so.</summary>
+    /// <summary>The input of <see cref="RejoinRule"/>, and the size of a base backup if the upstream reports it.</summary>
     public async Task<RejoinInspection> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
@@ -127,13 +127,14 @@ internal sealed class NodeRejoin(NodeContext node)
         }
         catch (PgClusterException)
         {
-            // A number to go by, and nothing that is decided by it.
+            // The size is only informational. No decision depends on it.
             return new RejoinInspection(situation, null);
         }
     }
 
     /// <summary>
-    /// Starts the job that was ordered and no more, under the gate. The inner task is its end, to be awaited outside the gate.
+    /// Starts the requested job, and refuses to do more than was requested. Call it with the gate held, and await the inner task after
+    /// releasing the gate.
     /// </summary>
     public async Task<Task<RejoinOutcome>> BeginAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
@@ -177,7 +178,8 @@ internal sealed class NodeRejoin(NodeContext node)
         NodeLog.Rejoining(node.Logger, leader.Name, plan.Method, plan.Why);
         _isCleanedUp = false;
 
-        // If this fails, a later round continues it. A new base backup that has not started looks like a server that an operator stopped.
+        // Mark the stop as the agent's, so that a later round continues after a failure. A base backup that has not been started yet would
+        // otherwise look like a server that an operator stopped.
         node.Intend(i => plan.Method == RejoinMethod.Follow ? i.TakeCharge() : i.Stop());
         if (plan.Method != RejoinMethod.Follow && hasData)
         {
@@ -209,7 +211,7 @@ internal sealed class NodeRejoin(NodeContext node)
                 NodeLog.RewindFailed(node.Logger, e.Message);
                 job.ContinueAs(JobKinds.BaseBackup);
 
-                // It may have come as far as to start.
+                // The server may already have started.
                 await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
             }
         }
@@ -254,7 +256,7 @@ internal sealed class NodeRejoin(NodeContext node)
         };
         if (method == RejoinMethod.Impossible)
         {
-            // It is found again at every look, and not always in the same words: they name positions, which move.
+            // Every round finds this again, and the text varies because it contains WAL positions. Record it once per term.
             node.History.AddOnce(report, leader.Term);
         }
         else

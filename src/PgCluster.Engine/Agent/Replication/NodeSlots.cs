@@ -10,10 +10,10 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class NodeSlots
 {
-    // A slot on a standby is only there for the day it leads: what it keeps too much until the next time is a few segments.
+    // A standby's slots are needed only after its promotion. Between two advances they retain only a few extra segments.
     private static readonly TimeSpan BetweenAdvances = TimeSpan.FromSeconds(10);
 
-    // It ends the connection of a slot's consumer: not again and again where something else keeps the slot from being marked.
+    // Enabling failover for a slot disconnects its consumer, so a persistent failure must not be retried often.
     private static readonly TimeSpan BetweenMarks = TimeSpan.FromMinutes(5);
 
     private readonly NodeContext _node;
@@ -26,9 +26,9 @@ internal sealed class NodeSlots
 
     public NodeSlots(NodeContext node) => _node = node;
 
-    /// <summary>One look. What fails is logged once, and does not keep the agent from its work.</summary>
-    /// <param name="server">The server, which runs.</param>
-    /// <param name="leaderSlots">The leader's slots; null when this node leads, or nobody does.</param>
+    /// <summary>Reconciles the slots once. Each error is logged once, and does not interrupt the agent's other work.</summary>
+    /// <param name="server">The running server.</param>
+    /// <param name="leaderSlots">The leader's slots; null if this node is the leader, or there is none.</param>
     public async Task ReconcileAsync(
         PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
@@ -108,7 +108,7 @@ internal sealed class NodeSlots
                     NodeLog.SlotsFailed(_node.Logger, e.Message);
                 }
 
-                // A server that does not answer costs the agent's loop one timeout, not one for each slot.
+                // An unresponsive server must cost the main loop one timeout, not one per slot.
                 if (_node.Time.GetElapsedTime(began) > _node.Config.Agent.ProbeInterval)
                 {
                     break;
@@ -166,7 +166,7 @@ internal sealed class NodeSlots
         }
     }
 
-    /// <summary>Beside the looks: its consumer may take a while to let go.</summary>
+    /// <summary>Runs in the background, because the slot's consumer may take a while to disconnect.</summary>
     private async Task MarkAsync(string slot, CancellationToken cancellationToken)
     {
         try

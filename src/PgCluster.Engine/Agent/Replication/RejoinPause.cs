@@ -1,15 +1,15 @@
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// How long an agent waits before it tries again to bring its node back: twice as long after each failure in a row. What fails for a reason
-/// that stays would else cost a whole copy of the primary every few seconds. Another leader is another chance.
+/// The backoff between attempts to rejoin, which doubles after each consecutive failure. Without it, a persistent error would cost a base
+/// backup every few seconds. A new leader term resets it.
 /// </summary>
 internal sealed class RejoinPause(TimeProvider time)
 {
-    /// <summary>Longest wait after a rewind or a copy.</summary>
+    /// <summary>The maximum delay after a rewind or a base backup.</summary>
     internal static readonly TimeSpan Longest = TimeSpan.FromMinutes(5);
 
-    /// <summary>Longest wait where the server was only started: that costs little.</summary>
+    /// <summary>The maximum delay after a plain start, which is cheap.</summary>
     internal static readonly TimeSpan LongestForStart = TimeSpan.FromSeconds(10);
 
     private string? _term;
@@ -17,12 +17,12 @@ internal sealed class RejoinPause(TimeProvider time)
     private long _since;
     private TimeSpan _length;
 
-    /// <summary>True while it is too early for another try behind the leader of that term.</summary>
+    /// <summary>True while it is too early for another attempt in this leader term.</summary>
     public bool IsOn(string term) => _failures > 0 && _term == term && time.GetElapsedTime(_since) < _length;
 
-    /// <summary>Counts a failure; returns how long to wait from now on.</summary>
+    /// <summary>Counts a failure, and returns the delay before the next attempt.</summary>
     /// <param name="term">The leader's term.</param>
-    /// <param name="copies">True where it took a rewind or a copy.</param>
+    /// <param name="copies">True if the attempt was a rewind or a base backup.</param>
     public TimeSpan Fail(string term, bool copies)
     {
         _failures = _term == term ? _failures + 1 : 1;
@@ -33,13 +33,13 @@ internal sealed class RejoinPause(TimeProvider time)
         return _length = doubled < most ? doubled : most;
     }
 
-    /// <summary>An operator has cancelled the job, and needs time to act before the next one; returns how long that is.</summary>
+    /// <summary>Returns the delay after an operator has cancelled the job. It gives the operator time to act.</summary>
     public TimeSpan Cancel(string term)
     {
         Fail(term, copies: true);
         return _length = Longest;
     }
 
-    /// <summary>Forgets what has failed.</summary>
+    /// <summary>Resets the backoff.</summary>
     public void End() => _failures = 0;
 }

@@ -7,16 +7,16 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// The role loop of a leader: gives every member the role that <see cref="RolePlanner"/> decides, on record in one transaction that only
-/// the leader can do. <see cref="SynchronousPolicyRule"/> then names the voters, make before break. It works beside the agent's looks and
-/// reads the store only when a round is due, so that no look waits for it.
+/// The leader's role loop. It assigns each member the replication role that <see cref="RolePlanner"/> chooses, in one transaction that only
+/// the leader can commit. <see cref="SynchronousPolicyRule"/> then updates the synchronous standbys, adding new ones before it removes old
+/// ones. The loop runs independently of the main loop, and reads etcd only when a round is due, so it never delays a probe.
 /// </summary>
 /// <remarks>
-/// A node is online when the observers agree that it is healthy and it streams from this leader. A takeover changes nothing at once: who
-/// had a role is given <see cref="DownAfter"/> to find the new leader.
+/// A node is online if the observers report it as healthy and it streams from this leader. A failover changes no role immediately: each
+/// node has <see cref="DownAfter"/> to connect to the new leader.
 /// </remarks>
-/// <param name="watch">The roles on record.</param>
-/// <param name="hook">What is run after every round; null for nothing.</param>
+/// <param name="watch">The recorded roles.</param>
+/// <param name="hook">Runs after every round; null for none.</param>
 internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleHook? hook) : IDisposable
 {
     private readonly NodeContext _node = node;
@@ -31,13 +31,13 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     private RolePlan? _last;
     private CancellationToken _end;
 
-    /// <summary>How long a node has to be away, or to stream from nobody, until its role goes to another.</summary>
+    /// <summary>How long a node must be down or not streaming before its role is reassigned.</summary>
     private TimeSpan DownAfter => _node.Config.Failover.FollowTimeout / 3;
 
-    /// <summary>The caller's monotonic clock.</summary>
+    /// <summary>The monotonic clock.</summary>
     private TimeSpan Now => _node.Time.GetElapsedTime(0);
 
-    /// <summary>Works until <paramref name="cancellationToken"/> ends it.</summary>
+    /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         _end = cancellationToken;
@@ -63,7 +63,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             {
                 _node.LogFailure(e);
             }
-#pragma warning disable CA1031 // A defect in one round must not leave the cluster without a role loop: the next round may do better.
+#pragma warning disable CA1031 // A bug in one round must not end the role loop. The next round may succeed.
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
 #pragma warning restore CA1031
             {
@@ -109,7 +109,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
 
     public void Dispose() => _one.Dispose();
 
-    /// <summary>Takes in how the members are, and adjusts their roles when a round is due.</summary>
+    /// <summary>Observes the members, and adjusts their roles if a round is due.</summary>
     private async Task LookAsync(CancellationToken cancellationToken)
     {
         if (RoleTargets.Of(_node.Config, RoleRounds.MostSteps) is not { } request)
@@ -122,7 +122,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         {
             if (Leading is not { } status)
             {
-                // Nobody streams from a server that restarts: how long a node has been away counts anew.
+                // No standby can stream while the server restarts, so the members' downtime is counted from zero afterwards.
                 _term = null;
                 return;
             }
@@ -152,20 +152,20 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         }
     }
 
-    /// <summary>The server of this node while it leads with it; null otherwise.</summary>
+    /// <summary>This node's server while it is the running primary and holds the lease; otherwise null.</summary>
     private PostgresStatus? Leading =>
         _node is { Lease.IsHeld: true, Intent.StoppedFor: null, Status: { Role: NodeRole.Primary, State: NodeState.Running } status }
             ? status
             : null;
 
-    /// <summary>The members as they are now, with the roles on record where anybody has put some there.</summary>
+    /// <summary>The current state of the members, with their recorded roles if there are any.</summary>
     private async Task<IReadOnlyList<RoleMember>> ObserveAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         var term = _node.Lease.Term;
         if (_term != term)
         {
-            // What is at hand may be older than the leadership, or not there yet: whoever has a role on record must not be taken for one
-            // that has yet to come.
+            // Read the roles again in a new term. The watch may be outdated or empty, and a node with a recorded role must not be mistaken
+            // for a new one.
             watch.Last = await _node.Store.GetRolesAsync(cancellationToken);
             _online.Clear();
             (_term, _rounds) = (term, RoleRounds.None);
@@ -200,7 +200,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         _ => HealthState.Unhealthy,
     };
 
-    /// <summary>The role on record; before there is a record, the one that a node has come to have.</summary>
+    /// <summary>The recorded role. If no roles are recorded yet, it is derived from the node's replication state.</summary>
     private MemberRole RoleOf(string node, RoleRecord? record, PostgresStatus status) =>
         record is not null ? record.Of(node)
         : node == _node.Self.Name || SynchronousList.Parse(status.SynchronousStandbyNames).Names(node) ? MemberRole.Voter
@@ -209,9 +209,9 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
 
     private static bool Streams(string node, PostgresStatus status) => status.Standbys.Any(s => s.Name == node && s.State == "streaming");
 
-    /// <summary>One round: decides, and puts what was decided on record with its entry in the history.</summary>
+    /// <summary>Runs one round: plans the roles, and records them together with a history entry.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PlanStale"/>: this node does not lead any more, or somebody else has changed the roles; nothing was done.
+    /// <see cref="Reason.PlanStale"/>: this node is no longer the leader, or the roles were changed concurrently. Nothing was changed.
     /// </exception>
     private async Task<RolePlan> AdjustAsync(
         PostgresStatus status, IReadOnlyList<RoleMember> members, RoleRequest request, RoleAdjustmentRequest asked,
@@ -253,14 +253,14 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             LogChanged(change.Node, change.From, change.To, change.Why);
         }
 
-        // The list of synchronous standbys follows.
+        // The next round of the main loop updates the synchronous standbys.
         _node.Wake();
         return plan;
     }
 
     /// <summary>
-    /// Runs the hook after a round, and does not wait for it: whatever it does, the next round comes in time. Of the rounds that come while
-    /// it runs it is told the last.
+    /// Runs the hook in the background, so that it cannot delay the next round. If several rounds finish while it runs, it is called only
+    /// for the last.
     /// </summary>
     private void Tell(RolePlan plan)
     {
@@ -291,7 +291,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         {
             LogHookFailed(e.Message);
         }
-#pragma warning disable CA1031 // Whatever becomes of the hook, the roles go on.
+#pragma warning disable CA1031 // A failing hook must not end the role loop.
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
 #pragma warning restore CA1031
         {
@@ -335,28 +335,28 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     private partial void LogHookFailed(string error);
 }
 
-/// <summary>What an operator has run after every round of the role loop, so that something else can follow the roles.</summary>
+/// <summary>An operator's program that runs after every round of the role loop, so that other systems can track the roles.</summary>
 internal interface IRoleHook
 {
-    /// <summary>Runs it to its end, or until its time is over.</summary>
-    /// <param name="plan">The round: who has which role now, and what was changed.</param>
+    /// <summary>Runs the hook until it exits or times out.</summary>
+    /// <param name="plan">The round's result: each node's role, and the changes.</param>
     /// <exception cref="PgClusterException">It could not be run, failed, or took too long.</exception>
     Task RunAsync(RolePlan plan, CancellationToken cancellationToken);
 }
 
 /// <summary>
-/// When roles are adjusted: once in an interval, and at once when the members are others than the last round saw: another primary, one that
-/// came, left, failed, is well again or was barred.
+/// Decides when roles are adjusted: once per interval, and immediately when the members have changed since the last round (a new primary,
+/// or a node that joined, left, failed, recovered or became ineligible).
 /// </summary>
 /// <remarks>
-/// A round is bounded in steps, and what it leaves over is for the next interval: roles that do not come to rest cost one round in an
-/// interval and no more.
+/// A round has a limited number of steps, and the rest waits for the next interval. Roles that never converge therefore cost only one round
+/// per interval.
 /// </remarks>
 /// <param name="LastAt">When the last round was, by the caller's monotonic clock; null before the first.</param>
-/// <param name="Seen">The members it saw, whatever roles they had.</param>
+/// <param name="Seen">The members in the last round, without their roles.</param>
 internal sealed record RoleRounds(TimeSpan? LastAt, IReadOnlyList<RoleMember> Seen)
 {
-    /// <summary>Most changes of one round.</summary>
+    /// <summary>The maximum number of changes per round.</summary>
     public const int MostSteps = 20;
 
     /// <summary>Before the first round.</summary>
@@ -374,6 +374,6 @@ internal sealed record RoleRounds(TimeSpan? LastAt, IReadOnlyList<RoleMember> Se
     /// <param name="now">The caller's monotonic clock.</param>
     public static RoleRounds After(IReadOnlyList<RoleMember> members, TimeSpan now) => new(now, [.. members.Select(Bare)]);
 
-    // A role that was given is no reason for another round.
+    // A change of role alone does not trigger another round.
     private static RoleMember Bare(RoleMember member) => member with { Role = default };
 }

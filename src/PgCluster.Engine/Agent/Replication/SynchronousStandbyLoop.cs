@@ -7,14 +7,13 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Carries out <see cref="SynchronousPolicyRule"/> for a leader, one step a look, and gives a new leader the list it begins with.
+/// Applies <see cref="SynchronousPolicyRule"/> on the leader, one step per round, and chooses the initial synchronous_standby_names of a
+/// new leader.
 /// </summary>
-/// <param name="config">Its cluster.</param>
-/// <param name="server">Its PostgreSQL.</param>
-/// <param name="store">Where changes go to the history.</param>
+/// <param name="store">Receives the history entries.</param>
 /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
 /// <param name="isSuspended">Whether a node is out of service.</param>
-/// <param name="isVoter">Whether a node is one of those that commits are to wait for.</param>
+/// <param name="isVoter">Whether a node is a synchronous candidate.</param>
 /// <param name="isCutOff">Whether most observers fail to reach this node.</param>
 internal sealed partial class SynchronousStandbyLoop(
     NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy,
@@ -32,13 +31,13 @@ internal sealed partial class SynchronousStandbyLoop(
     private Lsn? _aloneSince;
     private volatile string? _written;
 
-    // On a disk that hangs, a write outlasts its round. The record must cover its list until it has ended.
+    // On a hung disk, a write outlasts its round. The recorded policy must cover that write's list until it has finished.
     private Task _writing = Task.CompletedTask;
     private bool _isOverdue;
 
-    /// <summary>What this look asks for. <see cref="EnforceAsync"/> comes only after its record has been written.</summary>
+    /// <summary>Decides this round's step. Write the step's record to etcd before calling <see cref="EnforceAsync"/>.</summary>
     /// <param name="server">The leader's server.</param>
-    /// <param name="recorded">What is on record.</param>
+    /// <param name="recorded">The recorded policy.</param>
     public SynchronousStep Look(PostgresStatus server, SynchronousPolicyRecord? recorded)
     {
         if (!_writing.IsCompleted)
@@ -51,15 +50,15 @@ internal sealed partial class SynchronousStandbyLoop(
             _standbys.Clear();
         }
 
-        // Every process of the server has been told of a new list by the time a look sees it, and may be at its last acknowledgement under
-        // the old one.
+        // When a probe shows a new list, every backend has been signaled, but may still be acknowledging one last commit under the old
+        // list.
         if (_seen != (server.SynchronousStandbyNames, server.Timeline))
         {
             (_seen, _seenAt, _isAlone, _aloneSince) = ((server.SynchronousStandbyNames, server.Timeline), time.GetTimestamp(), false, null);
         }
         else if (_aloneSince is null)
         {
-            // One look later: what this one says of the server may have been seen before the time was over.
+            // Use the position of the following round, because this round's probe may predate the end of the wait.
             _aloneSince = _isAlone ? server.Lsn : null;
             _isAlone = time.GetElapsedTime(_seenAt) >= _config.Agent.ProbeInterval;
         }
@@ -72,10 +71,10 @@ internal sealed partial class SynchronousStandbyLoop(
         });
     }
 
-    /// <summary>The leader's server is restarted: how long a standby has been well or away counts anew.</summary>
+    /// <summary>Restarts the standbys' timers. Called when the leader's server is restarted.</summary>
     public void ExpectStandbys() => _standbys.Clear();
 
-    /// <summary>Tells PostgreSQL, when the step asks for it. True when the next look is not to wait.</summary>
+    /// <summary>Writes the step's list to PostgreSQL, if it has one. Returns true if the next round should start immediately.</summary>
     public async Task<bool> EnforceAsync(SynchronousStep step, CancellationToken cancellationToken)
     {
         if (_isOverdue && _writing.IsCompleted)
@@ -103,14 +102,15 @@ internal sealed partial class SynchronousStandbyLoop(
     }
 
     /// <summary>
-    /// Gives a standby that is going to be promoted the list it begins to lead with, and says which: every commit it will acknowledge waits
-    /// for those. In mode manual that is the one it has, if it has one.
+    /// Sets and returns the initial list of a standby that is about to be promoted, so that it applies to the very first commit. In manual
+    /// mode the standby keeps its own list if that is usable.
     /// </summary>
     /// <param name="before">The standby.</param>
     /// <param name="ballot">
-    /// What it takes the leadership by: with votes those who gave one are waited for, without any those whom the observers do not miss.
+    /// The ballot. After an election, the standbys that voted count as available; otherwise those that the observers do not report as
+    /// unhealthy.
     /// </param>
-    /// <param name="cancellationToken">Ends it; the list of a standby binds nobody.</param>
+    /// <param name="cancellationToken">Safe to cancel, because the list has no effect on a standby.</param>
     public async Task<SynchronousList> PrepareAsync(PostgresStatus before, ElectionBallot ballot, CancellationToken cancellationToken)
     {
         if (!_writing.IsCompleted)
@@ -133,8 +133,8 @@ internal sealed partial class SynchronousStandbyLoop(
     }
 
     /// <summary>
-    /// In mode manual, the list for a standby whose own is of no use. Some tools write the list on the primary only, and a base backup
-    /// brings the primary's, which may name too few nodes beside this one. Null when the standby keeps its list.
+    /// In manual mode, the list for a standby whose own list is unusable; null if it keeps its own. Some tools set the list only on the
+    /// primary, and a base backup copies the primary's list, which may name too few nodes other than this one.
     /// </summary>
     internal static SynchronousList? Inherited(
         SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, SynchronousPolicyRecord? recorded)
@@ -147,12 +147,12 @@ internal sealed partial class SynchronousStandbyLoop(
                 ? new(SynchronousMethod.Any, count, others)
             : null;
 
-        // An inherited list must not make commits wait for the lost leader. A standby that has only missed the vote is waited for.
+        // An inherited list must not make commits wait for the lost leader. A standby that only missed the vote is still expected.
         bool IsExpected(string node) => node != recorded!.Primary || isThere(node);
     }
 
     /// <summary>
-    /// The list a new leader begins with. The last leader, which has yet to come back, is waited for only when there are too few others.
+    /// The initial list of a new leader. The last leader, which has yet to rejoin, is included only if there are too few other standbys.
     /// </summary>
     internal static SynchronousList First(
         SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, Func<string, bool> isSuspended,
@@ -166,7 +166,7 @@ internal sealed partial class SynchronousStandbyLoop(
         var others = With(n => n.Name != lastLeader && isThere(n.Name));
         return others.Count >= config.Synchronous.Standbys ? others : With(n => isThere(n.Name));
 
-        // Where commits must wait for a node that has not voted, any is more likely to answer than the lost leader.
+        // If commits must wait for a node that did not vote, any other node is more likely to respond than the lost leader.
         bool IsLost(NodeConfig node) => node.Name == lastLeader && !isThere(node.Name);
 
         SynchronousList With(Func<NodeConfig, bool> isWell) => SynchronousPolicyRule.Choose(
