@@ -39,7 +39,7 @@ internal static class SecretFile
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, $"the password file {file} cannot be read: {e.Message}", e) { Target = file };
+                Reason.InvalidConfiguration, $"could not read password file {file}: {e.Message}", e) { Target = file };
         }
     }
 

@@ -16,7 +16,7 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
         {
             throw new PgClusterException(
                 Reason.MissingProgram,
-                $"The agent '{_executable}' is missing: name the executable 'pgcluster' or 'pgcluster.dll' (AgentExecutable).")
+                $"the agent executable '{_executable}' does not exist; set AgentExecutable to the path of 'pgcluster' or 'pgcluster.dll'")
             {
                 Target = _executable,
             };
@@ -58,7 +58,7 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
             if (!await ListensAsync(port, cancellationToken))
             {
                 return string.Create(
-                    CultureInfo.InvariantCulture, $"{name} to serve on {PlaygroundFiles.Address(PlaygroundFiles.Host, port)}");
+                    CultureInfo.InvariantCulture, $"{name} to listen on {PlaygroundFiles.Address(PlaygroundFiles.Host, port)}");
             }
         }
 

@@ -57,8 +57,8 @@ internal static class AgentProgram
         {
             throw new PgClusterException(
                 Reason.MissingProgram,
-                $"The agent '{path}' is not executable, because it was installed from a package, and this user may not change that. "
-                    + $"Its owner, or root, does it once: chmod a+x '{path}'",
+                $"the agent '{path}' lost its execute permission when the module was installed, and this user cannot restore it; "
+                    + $"as its owner or root, run chmod a+x '{path}'",
                 e)
             {
                 Target = path,

@@ -19,8 +19,8 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         ? null
         : OsAccount.Find("postgres") ?? throw new PgClusterException(
             Reason.MissingProgram,
-            "The user 'postgres' is missing, and PostgreSQL does not run as root; "
-                + "on Debian and Ubuntu the package 'postgresql-common' makes it.")
+            "user 'postgres' does not exist, and PostgreSQL cannot run as root; on Debian and Ubuntu, "
+                + "install the package 'postgresql-common'")
         {
             Target = "postgres",
         };
@@ -62,7 +62,7 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         if (OsAccount.OwnerOf(Root) is var owner && owner != UserId)
         {
             throw new PgClusterException(
-                Reason.AccessDenied, $"'{Root}' belongs to user {owner}, not to user {UserId}: give another base directory.")
+                Reason.AccessDenied, $"'{Root}' belongs to user {owner}, not to user {UserId}; choose another base directory")
             {
                 Target = Root,
             };
@@ -106,7 +106,9 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
             {
                 throw new PgClusterException(
                     Reason.PlaygroundFailed,
-                    $"Waited {LockTimeout.TotalSeconds} s for the lock '{Path.Combine(Root, name)}': another playground is being made.", e);
+                    $"could not acquire the lock '{Path.Combine(Root, name)}' within {LockTimeout.TotalSeconds} s: "
+                        + $"another playground is being created",
+                    e);
             }
         }
     }

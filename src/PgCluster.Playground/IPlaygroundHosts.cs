@@ -18,7 +18,7 @@ internal interface IPlaygroundHosts
     {
         ClusterManager.Native => null,
         ClusterManager.Pacemaker => new PacemakerPlayground(),
-        _ => throw new PgClusterException(Reason.InvalidArgument, $"There is no playground for the manager {manager}."),
+        _ => throw new PgClusterException(Reason.InvalidArgument, $"playgrounds do not support the cluster manager {manager}"),
     };
 
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>

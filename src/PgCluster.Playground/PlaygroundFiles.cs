@@ -15,7 +15,7 @@ internal static class PlaygroundFiles
     internal const string AppDatabase = "app";
 
     internal static string PostgresConf(PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Server server) => Lines([
-        "# Written by the playground. Settings that move with the primary are in postgresql.auto.conf.",
+        "# Written by the playground. Settings that change in a failover are in postgresql.auto.conf.",
         $"cluster_name = '{state.Name}/{server.Name}'",
         $"listen_addresses = '{server.Host}'",
         $"port = {server.Port}",
@@ -23,10 +23,10 @@ internal static class PlaygroundFiles
         "max_connections = 200",
         "shared_buffers = 32MB",
         "",
-        "# Segments of files in the data directory: a killed server leaves none in /dev/shm.",
+        "# Keep shared memory segments in the data directory, so that a killed server leaves none in /dev/shm.",
         "dynamic_shared_memory_type = mmap",
         "",
-        "# Real durability: what is measured here is what a production server would do.",
+        "# Commits are durable, so that measurements reflect a production server.",
         "fsync = on",
         "synchronous_commit = on",
         $"synchronous_standby_names = '{QuoteConf(SynchronousStandbys(state, server.Name))}'",
@@ -38,7 +38,7 @@ internal static class PlaygroundFiles
         "wal_keep_size = 256MB",
         "max_wal_size = 512MB",
         "",
-        "# A standby looks for its primary again after 0.2 s, not 5 s: commits wait for it.",
+        "# A standby reconnects to its primary after 0.2 s instead of 5 s, because synchronous commits wait for it.",
         "wal_retrieve_retry_interval = 200ms",
         .. Timeouts(state.Manager),
         "",
@@ -75,7 +75,7 @@ internal static class PlaygroundFiles
     /// <param name="version">PgBouncer's version; empty for a template that every version accepts.</param>
     internal static string PoolerTemplate(
         PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, TimeSpan leaderTtl, string version = "") => Lines([
-        "; Rendered from pgbouncer.ini.template: change that one.",
+        "; Generated from pgbouncer.ini.template. Edit the template, not pgbouncer.ini.",
         "[databases]",
         $"{AppDatabase} = host={{{{.Host}}}} port={{{{.Port}}}} dbname={{{{.Database}}}}",
         "postgres = host={{.Host}} port={{.Port}} dbname=postgres",
@@ -90,17 +90,15 @@ internal static class PlaygroundFiles
         "admin_users = postgres, pgbouncer",
         "pool_mode = transaction",
         "max_client_conn = 1000",
-        "; Clients beyond these wait for a connection, and go on waiting when the server is lost; a statement that has one fails then.",
+        "; If the server is lost, only clients that hold one of these connections get an error. The others keep waiting.",
         "default_pool_size = 10",
         "ignore_startup_parameters = extra_float_digits",
         "",
-        "; How long clients wait after a server that could not be reached, even when the next one can: 15 s by default. "
-            + "With 0 PgBouncer would",
-        "; try again in a loop that takes a whole processor.",
+        "; The delay before PgBouncer retries a failed server login, even after it is repointed. The default is 15 s.",
+        "; With 0, PgBouncer would retry in a busy loop.",
         "server_login_retry = 0.1",
-        "; A host that is gone without a word: give up its connections at three quarters of leader.ttl, not after 15 min. "
-            + "Clients that come back wait by then, and",
-        "; nothing that leads nowhere is left when somebody else leads.",
+        "; Close connections to an unreachable host after three quarters of leader.ttl instead of 15 min,",
+        "; so that no dead connection is left when a new primary is promoted.",
         string.Create(CultureInfo.InvariantCulture, $"tcp_user_timeout = {leaderTtl.TotalMilliseconds * 0.75:0}"),
         .. ProductionTemplate.Keepalives(leaderTtl),
         .. ProductionTemplate.PreparedStatements(version),

@@ -39,7 +39,7 @@ internal sealed class PlaygroundManager
     {
         if (!OperatingSystem.IsLinux())
         {
-            throw new PgClusterException(Reason.NotSupportedHere, "A playground runs on Linux only.") { Remedy = "Run it on Linux." };
+            throw new PgClusterException(Reason.NotSupportedHere, "playgrounds require Linux") { Remedy = "Run it on Linux." };
         }
 
         _time = time;
@@ -95,7 +95,7 @@ internal sealed class PlaygroundManager
             catch (PgClusterException left)
             {
                 throw new PgClusterException(
-                    Reason.PlaygroundFailed, $"{error.Message}\nIt could not be taken away either: {left.Message}",
+                    Reason.PlaygroundFailed, $"{error.Message}\nThe incomplete playground could not be removed: {left.Message}",
                     e) { Target = options.Name };
             }
 
@@ -150,7 +150,7 @@ internal sealed class PlaygroundManager
         progress.Report("Starting etcd");
         await StartEtcdAsync(run, cancellationToken);
 
-        progress.Report("Making the data directories");
+        progress.Report("Creating the data directories");
         await MakeServersAsync(run, progress, cancellationToken);
 
         progress.Report("Starting the poolers");
@@ -163,7 +163,7 @@ internal sealed class PlaygroundManager
 
         progress.Report("Starting the agents");
         await launcher.LaunchAsync(run, cancellationToken);
-        progress.Report("Waiting until everything answers");
+        progress.Report("Waiting for the cluster to be ready");
         await run.WaitAsync(token => launcher.FindMissingAsync(run, token), cancellationToken);
         await using (var check = new ReadyCheck(run, launcher.StartsAgents && config.Rejoin.Slots))
         {
@@ -179,7 +179,7 @@ internal sealed class PlaygroundManager
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"A playground named '{options.Name}' is there already, in {root}: remove it first, or choose another name.")
+                $"a playground named '{options.Name}' already exists in {root}; remove it first, or choose another name")
             {
                 Target = options.Name,
             };
@@ -316,8 +316,8 @@ internal sealed class PlaygroundManager
             var others = _home.Playgrounds().Select(Path.GetFileName).ToList();
             throw new PgClusterException(
                 Reason.PlaygroundNotFound,
-                $"No playground named '{name}' is in {_home.Root}; "
-                    + $"{(others.Count == 0 ? "there is none at all" : $"there are: {string.Join(", ", others)}")}.")
+                $"playground '{name}' does not exist in {_home.Root}; "
+                    + $"{(others.Count == 0 ? "there are no playgrounds" : $"the playgrounds are {string.Join(", ", others)}")}")
             {
                 Target = name,
             };
@@ -328,7 +328,8 @@ internal sealed class PlaygroundManager
             ? state
             : throw new PgClusterException(
                 Reason.PlaygroundFailed,
-                $"'{Path.Combine(root, PlaygroundState.FileName)}' cannot be read: end what runs there by hand and delete the directory.")
+                $"could not read '{Path.Combine(root, PlaygroundState.FileName)}'; stop the playground's processes manually and delete "
+                    + $"its directory")
             {
                 Target = name,
             };
@@ -415,9 +416,9 @@ internal sealed class PlaygroundManager
         var what = error is OperationCanceledException
             ? string.Create(
                 CultureInfo.InvariantCulture,
-                $"was not ready within {timeout.TotalSeconds:0.###} s, at this step: {run.WaitsFor ?? steps.Last}.{Tails(run)}")
-            : $"could not be made: {error.Message}";
-        return new PgClusterException(Reason.PlaygroundFailed, $"Playground {run.State.Name} {what}", error) { Target = run.State.Name };
+                $"was not ready within {timeout.TotalSeconds:0.###} s (last step: {run.WaitsFor ?? steps.Last}){Tails(run)}")
+            : $"could not be created: {error.Message}";
+        return new PgClusterException(Reason.PlaygroundFailed, $"playground {run.State.Name} {what}", error) { Target = run.State.Name };
     }
 
     /// <summary>The last words of every server and agent: one of them says why it hangs.</summary>

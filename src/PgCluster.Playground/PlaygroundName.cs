@@ -13,7 +13,7 @@ internal static partial class PlaygroundName
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"'{name}' cannot be the name of a playground: a letter, then letters, digits, hyphens or underscores, at most 32 in all.")
+                $"invalid playground name '{name}': a name begins with a letter and has at most 32 letters, digits, hyphens or underscores")
             {
                 Target = "Name",
             };

@@ -53,27 +53,27 @@ internal sealed record PlaygroundOptions
         PlaygroundName.Validate(Name);
         if (Nodes is < 1 or > 9)
         {
-            throw Invalid(nameof(Nodes), $"A playground has 1 to 9 nodes, not {Nodes}.");
+            throw Invalid(nameof(Nodes), $"a playground needs 1 to 9 nodes, not {Nodes}");
         }
 
         if (EtcdMemberCount is not (1 or 3 or 5))
         {
             throw Invalid(
                 nameof(EtcdMembers),
-                $"A playground has 1, 3 or 5 members of etcd, not {EtcdMembers}: an even number survives no more failures than one less.");
+                $"a playground needs 1, 3 or 5 etcd members, not {EtcdMembers}: an even number of members adds no fault tolerance");
         }
 
         Hosts?.Validate(this);
         if (ReadyTimeout <= TimeSpan.Zero)
         {
-            throw Invalid(nameof(ReadyTimeout), "The time until a playground is ready has to be more than 0.");
+            throw Invalid(nameof(ReadyTimeout), "the timeout for the playground to become ready must be greater than zero");
         }
 
         if (PlaygroundFiles.With(Settings, new ClusterConfig { Name = Name, Manager = Manager }).Manager != Manager)
         {
             throw Invalid(
                 nameof(Settings),
-                "What holds the cluster together is chosen when the playground is made (Manager), not by the option cluster.manager.");
+                "cluster.manager cannot be set in the settings of a playground; use the Manager parameter");
         }
     }
 

@@ -57,8 +57,8 @@ internal sealed record PlaygroundPaths(string Root)
                 Reason.InvalidArgument,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"'{Root}' is too long a path: the Unix sockets below it would have {longest} bytes, and {MaxSocketPath} is the most a "
-                        + $"system takes. Choose a shorter base directory or name."))
+                    $"the path '{Root}' is too long: Unix socket paths under it would have {longest} bytes, "
+                        + $"and the limit is {MaxSocketPath}; choose a shorter base directory or name"))
             {
                 Target = Root,
             };

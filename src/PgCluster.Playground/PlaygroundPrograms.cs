@@ -39,7 +39,7 @@ internal sealed record PlaygroundPrograms(string PostgresBin, string Etcd, strin
     private static string Require(IReadOnlyList<string> directories, string program, string package) =>
         directories.Select(directory => Path.Combine(directory, program)).FirstOrDefault(File.Exists)
         ?? throw new PgClusterException(
-            Reason.MissingProgram, $"The program '{program}' is not installed; on Debian and Ubuntu it is in the package '{package}'.")
+            Reason.MissingProgram, $"'{program}' is not installed; on Debian and Ubuntu, install the package '{package}'")
         {
             Target = program,
         };

@@ -21,7 +21,7 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
     {
         if (IPlaygroundHosts.For(state.Manager) is { } hosts)
         {
-            progress?.Report("Switching the hosts off");
+            progress?.Report("Powering off the hosts");
             await hosts.RemoveHostsAsync(_paths, time, cancellationToken);
         }
 
@@ -40,10 +40,10 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
         await EndAsync(FindBackends, "backends", cancellationToken, (UnixSignal.None, Grace));
 
         progress?.Report("Stopping etcd");
-        await EndAsync(FindStarted(etcd.Contains), "etcd", cancellationToken, (UnixSignal.Terminate, Grace));
+        await EndAsync(FindStarted(etcd.Contains), "etcd members", cancellationToken, (UnixSignal.Terminate, Grace));
 
         // Whatever was started and not yet written down when its creator was killed.
-        await EndAsync(FindMarked, "marked processes", cancellationToken);
+        await EndAsync(FindMarked, "other processes", cancellationToken);
         foreach (var file in files)
         {
             SharedMemory.RemoveAbandoned(file.SharedMemoryId, file.Pid);
@@ -74,8 +74,8 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
         {
             throw new PgClusterException(
                 Reason.PlaygroundFailed,
-                $"Playground {state.Name} is stopped, but it holds files that its user cannot delete. Move or delete them, "
-                    + $"then remove the playground again.\n{result.Error.Trim()}")
+                $"playground {state.Name} is stopped, but contains files that its user cannot delete; move or delete them, "
+                    + $"then remove the playground again\n{result.Error.Trim()}")
             {
                 Target = state.Name,
             };
@@ -126,8 +126,8 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
 
         throw new PgClusterException(
             Reason.PlaygroundFailed,
-            $"Of playground {state.Name}, {what} still run after SIGKILL: "
-                + $"{string.Join(", ", left.Select(process => process.Pid.ToString(CultureInfo.InvariantCulture)))}.")
+            $"{what} of playground {state.Name} are still running after SIGKILL: "
+                + $"{string.Join(", ", left.Select(process => process.Pid.ToString(CultureInfo.InvariantCulture)))}")
         {
             Target = state.Name,
         };

@@ -133,7 +133,7 @@ internal sealed class PlaygroundRun : IDisposable
     }
 
     private static PgClusterException Ended(string name, string logFile) =>
-        new(Reason.PlaygroundFailed, $"{name} ended while the playground was being made. Its log says:\n{LogTail.Read(logFile)}")
+        new(Reason.PlaygroundFailed, $"{name} exited while the playground was being created. Its log says:\n{LogTail.Read(logFile)}")
         {
             Target = name
         };

@@ -13,7 +13,7 @@ internal sealed class PoolerCheck(PlaygroundRun run)
         {
             if (!_reached.Contains(pooler.Name) && await FindRefusalAsync(pooler, cancellationToken) is { } refusal)
             {
-                return $"pooler {pooler.Name} to lead to the primary ({refusal})";
+                return $"pooler {pooler.Name} to point to the primary ({refusal})";
             }
 
             _reached.Add(pooler.Name);
@@ -49,7 +49,7 @@ internal sealed class PoolerCheck(PlaygroundRun run)
             {
                 await using (var command = source.CreateCommand("SELECT pg_is_in_recovery()"))
                 {
-                    return await command.ExecuteScalarAsync(cancellationToken) is false ? null : "it leads to a standby";
+                    return await command.ExecuteScalarAsync(cancellationToken) is false ? null : "it points to a standby";
                 }
             }
             catch (Exception e) when (e is NpgsqlException or TimeoutException)

@@ -41,7 +41,7 @@ internal static class CertificateFiles
         try
         {
             all.ImportFromPemFile(file);
-            return all.Count > 0 ? new(option, end(all), "") : new(option, DateTimeOffset.UnixEpoch, $"{file} holds no PEM certificate");
+            return all.Count > 0 ? new(option, end(all), "") : new(option, DateTimeOffset.UnixEpoch, $"{file} contains no PEM certificate");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {

@@ -126,11 +126,11 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
 
         // A majority that knows a leader is slow; members that answer without one have lost their quorum.
         var reason = answering > 0 && led * 2 <= _endpoints.Length ? Reason.NoQuorum : Reason.StoreUnavailable;
-        var what = reason == Reason.NoQuorum ? "etcd has no quorum" : "etcd does not answer";
-        var doubt = budget.WriteInDoubt ? " Whether the write was done is not known." : "";
+        var what = reason == Reason.NoQuorum ? "etcd has no quorum" : "etcd did not respond";
+        var doubt = budget.WriteInDoubt ? "; the write may or may not have been applied" : "";
         var details = string.Join("; ", answers.Select(answer => answer.Detail));
         return new PgClusterException(
-            reason, $"{what} (waited {Options.Timeout.TotalSeconds:0.###} s): {details}.{doubt}", budget.LastFailure)
+            reason, $"{what} (waited {Options.Timeout.TotalSeconds:0.###} s): {details}{doubt}", budget.LastFailure)
         {
             Target = EndpointNames,
         };
@@ -142,7 +142,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
                 // Calls are refused at once by a member without a leader, and that is the last that was heard.
                 var leader = (await GetStatusAsync(endpoint, Options.TryTimeout, budget.Caller))?.Leader
                     ?? (budget.LastFailure?.Status.Detail == EtcdErrors.NoLeader ? 0UL : 1);
-                return (leader, $"{endpoint.Name} {(leader == 0 ? "knows no leader" : "answers and knows a leader")}");
+                return (leader, $"{endpoint.Name} {(leader == 0 ? "has no etcd leader" : "responds and has an etcd leader")}");
             }
             catch (RpcException e)
             {
@@ -153,14 +153,14 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
 
     /// <summary>The error for an answer that will stay the same.</summary>
     public PgClusterException Refused(RpcException error, EtcdEndpoint endpoint) =>
-        new(EtcdErrors.ReasonOf(error), $"etcd at {endpoint.Name} refused{UserForErrors}: {error.Describe()}.", error)
+        new(EtcdErrors.ReasonOf(error), $"etcd at {endpoint.Name} rejected the request{UserForErrors}: {error.Describe()}", error)
         {
             Target = endpoint.Name,
         };
 
     /// <summary>The error for a user who may not do that.</summary>
     public PgClusterException Denied(string detail, EtcdEndpoint endpoint) =>
-        new(Reason.AccessDenied, $"etcd at {endpoint.Name} refused{UserForErrors}: {detail}.") { Target = endpoint.Name };
+        new(Reason.AccessDenied, $"etcd at {endpoint.Name} rejected the request{UserForErrors}: {detail}") { Target = endpoint.Name };
 
     public void Dispose()
     {
@@ -172,7 +172,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         _authenticating.Dispose();
     }
 
-    private string UserForErrors => Options.User is { } user ? $" user '{user}'" : "";
+    private string UserForErrors => Options.User is { } user ? $" of user '{user}'" : "";
 
     private static Metadata HeadersFor(string? token)
     {
@@ -276,7 +276,8 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
             }
             catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.InvalidArgument })
             {
-                throw new PgClusterException(Reason.AccessDenied, $"etcd at {e.Target} refused user '{Options.User}' or the password.", e)
+                throw new PgClusterException(
+                    Reason.AccessDenied, $"etcd at {e.Target} rejected the login of user '{Options.User}': wrong user name or password", e)
                 {
                     Target = e.Target,
                 };

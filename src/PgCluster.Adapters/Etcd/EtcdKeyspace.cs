@@ -13,7 +13,7 @@ internal sealed class EtcdKeyspace(string prefix)
     {
         if (prefix.Length + key.Length == 0)
         {
-            throw new PgClusterException(Reason.InvalidArgument, "A key of the store must not be empty.");
+            throw new PgClusterException(Reason.InvalidArgument, "an etcd key must not be empty");
         }
 
         return ByteString.CopyFromUtf8(prefix + key);

@@ -127,7 +127,8 @@ internal sealed class EtcdLease : IStoreLease
         {
             if (Volatile.Read(ref _disposed) == 0)
             {
-                EtcdLog.LeaseLost(_client.Log, Name, _gone ? "etcd let it go" : "its time is over without a renewal");
+                EtcdLog.LeaseLost(
+                    _client.Log, Name, _gone ? "etcd reports it as expired or revoked" : "it was not renewed before its TTL expired");
             }
         });
         using var running = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, Lost);
@@ -241,7 +242,7 @@ internal sealed class EtcdLease : IStoreLease
             await _call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }, limit.Token);
             if (!await _call.ResponseStream.MoveNext(limit.Token))
             {
-                throw new RpcException(new Status(StatusCode.Unavailable, "The member ended the stream."));
+                throw new RpcException(new Status(StatusCode.Unavailable, "the etcd member closed the stream"));
             }
 
             limit.Restart(Timeout.InfiniteTimeSpan);

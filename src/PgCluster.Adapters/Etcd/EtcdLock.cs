@@ -49,7 +49,7 @@ internal sealed class EtcdLock : IStoreLock
         if (!prefix.EndsWith('/'))
         {
             // Without it, the queue of "failover" would have those of "failover-test" in it.
-            throw new PgClusterException(Reason.InvalidArgument, $"The lock prefix '{prefix}' does not end in a slash.");
+            throw new PgClusterException(Reason.InvalidArgument, $"the lock prefix '{prefix}' must end with a slash");
         }
 
         using var patience = new CancellationTokenSource(timeout, store.Client.Time);
@@ -180,7 +180,7 @@ internal sealed class EtcdLock : IStoreLock
     }
 
     private static PgClusterException PlaceLost(string prefix) =>
-        new(Reason.LockLost, $"The place in the queue for the lock {prefix} was lost: its lease ended or its key was deleted.");
+        new(Reason.LockLost, $"could not acquire lock {prefix}: the lease of the waiting request expired, or its key was deleted");
 
     private static PgClusterException Held(string prefix, StoreLockState owner, TimeSpan waited)
     {
@@ -188,7 +188,8 @@ internal sealed class EtcdLock : IStoreLock
         return new PgClusterException(
             Reason.LockHeld,
             string.Create(
-                CultureInfo.InvariantCulture, $"The lock {prefix} is held by {holder}; waited {waited.TotalSeconds:0.###} s for it."))
+                CultureInfo.InvariantCulture,
+                $"could not acquire lock {prefix} within {waited.TotalSeconds:0.###} s: it is held by {holder}"))
         {
             Target = owner.Holder.Name,
         };

@@ -41,12 +41,12 @@ internal sealed record EtcdOptions : GrpcConnectionOptions
     {
         if (Tls is not null && Endpoints.FirstOrDefault(endpoint => endpoint.Scheme != Uri.UriSchemeHttps) is { } plain)
         {
-            throw Invalid($"The etcd endpoint '{NameOf(plain)}' is plain http, but a certificate authority is configured for etcd.");
+            throw Invalid($"etcd.ca_file is set, but the etcd endpoint '{NameOf(plain)}' uses plain http; use an https endpoint");
         }
 
         return string.IsNullOrEmpty(User) == string.IsNullOrEmpty(Password)
             ? this
-            : throw Invalid("The etcd user and password go together: one of them is missing.");
+            : throw Invalid("the etcd user and password must be set together, but one of them is missing");
     }
 
     /// <summary>An endpoint as errors and reports show it: without a path, and without user information that somebody put there.</summary>

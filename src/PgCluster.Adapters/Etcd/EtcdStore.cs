@@ -111,7 +111,7 @@ internal sealed class EtcdStore : IClusterStore
         if (operations.Count == 0 || operations.DistinctBy(operation => operation.Key).Count() != operations.Count)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, "A transaction of the store needs at least one operation, and at most one for a key.");
+                Reason.InvalidArgument, "an etcd transaction needs at least one operation, and at most one per key");
         }
 
         var write = await WriteAsync(operations, conditions, keys => keys.Satisfies(conditions), cancellationToken);
@@ -183,7 +183,7 @@ internal sealed class EtcdStore : IClusterStore
         ObjectDisposedException.ThrowIf(_disposed != 0, this);
         if (timeToLive <= TimeSpan.Zero)
         {
-            throw new PgClusterException(Reason.InvalidArgument, "A lease must be longer than zero.");
+            throw new PgClusterException(Reason.InvalidArgument, "the TTL of a lease must be greater than zero");
         }
 
         var lease = await EtcdLease.GrantAsync(Client, timeToLive, Forget, cancellationToken);
@@ -281,7 +281,7 @@ internal sealed class EtcdStore : IClusterStore
 
             var isLeader = status.Leader != 0 && status.Leader == status.Header.MemberId;
             return new StoreEndpointHealth(
-                endpoint.Name, status.Leader != 0, isLeader, status.Version, status.Leader == 0 ? "knows no leader" : "")
+                endpoint.Name, status.Leader != 0, isLeader, status.Version, status.Leader == 0 ? "has no etcd leader" : "")
             {
                 IsFull = status.Errors.Any(e => e.Contains("NOSPACE", StringComparison.Ordinal)),
                 IsLearner = status.IsLearner,

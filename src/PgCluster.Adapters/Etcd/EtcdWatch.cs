@@ -274,7 +274,7 @@ internal sealed class EtcdWatch : IStoreWatch
 
         if (left is null)
         {
-            return (StreamOutcome.Broken, "the member ended the stream");
+            return (StreamOutcome.Broken, "the etcd member closed the stream");
         }
 
         // The stream is given back while the reader catches up: etcd keeps the events, and need not keep them twice.

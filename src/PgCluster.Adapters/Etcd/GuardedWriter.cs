@@ -73,9 +73,8 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
                     case WriteVerdict.SameEffect or WriteVerdict.Unknown when conditions.Count > 0:
                         throw new PgClusterException(
                             Reason.StoreUnavailable,
-                            $"etcd did not answer a transaction on {string.Join(", ", keys)}, and whether it was done or another "
-                            + $"client's write "
-                            + "was is not known.",
+                            $"etcd did not respond to a transaction on {string.Join(", ", keys)}; it is unknown whether this transaction "
+                                + $"or another client's write was applied",
                             budget.LastFailure)
                         {
                             Target = client.EndpointNames,
@@ -197,7 +196,7 @@ internal sealed record KeySnapshot(long Revision, IReadOnlyDictionary<string, Ke
         StoreCondition.ModRevisionIs mod => this[condition.Key].ModRevision == mod.ModRevision,
         StoreCondition.CreateRevisionIs create => this[condition.Key].CreateRevision == create.CreateRevision,
         StoreCondition.ValueIs value => this[condition.Key].Value == value.Value,
-        _ => throw new PgClusterException(Reason.Internal, $"Unknown condition {condition.GetType().Name}."),
+        _ => throw new PgClusterException(Reason.Internal, $"unknown condition {condition.GetType().Name}"),
     });
 
     /// <summary>The keys as these operations leave them at that revision.</summary>

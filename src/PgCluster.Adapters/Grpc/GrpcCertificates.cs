@@ -35,7 +35,7 @@ internal static class GrpcCertificates
         {
             CertificateChainPolicy = TrustOnly(tls.CaFile),
             ServerCertificateContext = LoadIdentity(tls)
-                ?? throw Unusable("A server needs a certificate and its key beside the CA file.", tls.CaFile, null),
+                ?? throw Unusable("a TLS server needs a certificate and a private key in addition to the CA file", tls.CaFile, null),
             ClientCertificateRequired = true,
             AllowTlsResume = false,
             ApplicationProtocols = [SslApplicationProtocol.Http2],
@@ -57,12 +57,12 @@ internal static class GrpcCertificates
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
-            throw Unusable($"The CA file '{caFile}' cannot be read: {e.Message}", caFile, e);
+            throw Unusable($"could not read CA file '{caFile}': {e.Message}", caFile, e);
         }
 
         return policy.CustomTrustStore.Count > 0
             ? policy
-            : throw Unusable($"The CA file '{caFile}' holds no PEM certificate.", caFile, null);
+            : throw Unusable($"CA file '{caFile}' contains no PEM certificate", caFile, null);
     }
 
     private static SslStreamCertificateContext? LoadIdentity(GrpcTlsOptions tls)
@@ -75,7 +75,7 @@ internal static class GrpcCertificates
         if (tls.CertFile is null || tls.KeyFile is null)
         {
             string given = tls.CertFile ?? tls.KeyFile!;
-            throw Unusable($"A certificate and its key go together; only '{given}' is given.", given, null);
+            throw Unusable($"a certificate and its private key must be set together, but only '{given}' is set", given, null);
         }
 
         try
@@ -93,7 +93,7 @@ internal static class GrpcCertificates
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
-            throw Unusable($"The certificate '{tls.CertFile}' with the key '{tls.KeyFile}' cannot be used: {e.Message}", tls.CertFile, e);
+            throw Unusable($"could not load certificate '{tls.CertFile}' with key '{tls.KeyFile}': {e.Message}", tls.CertFile, e);
         }
     }
 

@@ -22,7 +22,7 @@ internal static class GrpcConnection
         if (options.Tls is not null && address.Scheme != Uri.UriSchemeHttps)
         {
             // Certificates that are configured and then not used would be a silent downgrade.
-            throw new ArgumentException($"TLS is configured, but '{address}' is no https address.", nameof(address));
+            throw new ArgumentException($"TLS is configured, but '{address}' is not an https address", nameof(address));
         }
 
         var ssl = options.Tls is null ? null : new Renewable<SslClientAuthenticationOptions>(options.Tls, files =>
@@ -77,7 +77,7 @@ internal static class GrpcConnection
         }
         catch (RpcException e) when (over.IsOver)
         {
-            throw new RpcException(new Status(StatusCode.DeadlineExceeded, $"no answer within {limit.TotalSeconds:0.###} s", e));
+            throw new RpcException(new Status(StatusCode.DeadlineExceeded, $"no response within {limit.TotalSeconds:0.###} s", e));
         }
     }
 

@@ -6,8 +6,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>
-/// What an agent and its guard tell each other: one page of memory that both have mapped, backed by a file. It is made once, in full, so
-/// that a disk without room keeps nobody from writing a deadline.
+/// The memory-mapped page that an agent shares with its software watchdog. The file is allocated in full when it is created, so a full disk
+/// cannot prevent the agent from writing a deadline.
 /// </summary>
 internal sealed class GuardFile : IDisposable
 {
@@ -30,35 +30,35 @@ internal sealed class GuardFile : IDisposable
         _view = file.CreateViewAccessor(0, Size);
     }
 
-    /// <summary>When the server is killed, by <see cref="BootClock"/>, in nanoseconds; 0 for never.</summary>
+    /// <summary>The <see cref="BootClock"/> time, in nanoseconds, at which the server is killed; 0 when disarmed.</summary>
     internal long Deadline
     {
         get => _view.ReadInt64(DeadlineAt);
         set => _view.Write(DeadlineAt, value);
     }
 
-    /// <summary>What the guard says of its watchdog.</summary>
+    /// <summary>The state of the watchdog device, as reported by the software watchdog.</summary>
     internal WatchdogState Watchdog
     {
         get => (WatchdogState)_view.ReadInt64(WatchdogAt);
         set => _view.Write(WatchdogAt, (long)value);
     }
 
-    /// <summary>Time between <see cref="Deadline"/> and the moment from which somebody else may lead.</summary>
+    /// <summary>The time from <see cref="Deadline"/> until another node can acquire the leader lease.</summary>
     internal TimeSpan WatchdogMargin
     {
         get => TimeSpan.FromTicks(_view.ReadInt64(WatchdogMarginAt));
         set => _view.Write(WatchdogMarginAt, value.Ticks);
     }
 
-    /// <summary>Longest timeout that the device may have.</summary>
+    /// <summary>The longest acceptable timeout of the device.</summary>
     internal TimeSpan WatchdogLimit
     {
         get => TimeSpan.FromTicks(_view.ReadInt64(WatchdogLimitAt));
         set => _view.Write(WatchdogLimitAt, value.Ticks);
     }
 
-    /// <summary>Path of the watchdog device; empty when none is to be used.</summary>
+    /// <summary>The path of the watchdog device; empty to use none.</summary>
     internal string WatchdogDevice
     {
         get
@@ -78,7 +78,7 @@ internal sealed class GuardFile : IDisposable
         }
     }
 
-    /// <summary>The guard that reads this file; it may be gone.</summary>
+    /// <summary>The software watchdog process that reads this file. It may have exited.</summary>
     internal ProcessIdentity Guard
     {
         get => new((int)_view.ReadInt64(PidAt), _view.ReadInt64(StartTicksAt));
@@ -90,7 +90,7 @@ internal sealed class GuardFile : IDisposable
     }
 
     /// <summary>
-    /// Path of the file of a data directory: in the runtime directory where there is one, else beside the data directory.
+    /// Returns the path of the file for a data directory: in the runtime directory if there is one, otherwise next to the data directory.
     /// </summary>
     internal static string PathOf(string dataDirectory, string runtimeDirectory = "")
     {
@@ -100,10 +100,10 @@ internal sealed class GuardFile : IDisposable
     }
 
     /// <summary>
-    /// The file beside the data directory, where a running guard reads it; else null. Earlier versions know only that file, and so does
-    /// an agent without a runtime directory.
+    /// Opens the file next to the data directory if a running software watchdog reads it; otherwise returns null. Version 0.1.0 and agents
+    /// without a runtime directory use only that file.
     /// </summary>
-    internal static GuardFile? OpenBesideIfInUse(string dataDirectory)
+    internal static GuardFile? OpenLegacyIfInUse(string dataDirectory)
     {
         try
         {
@@ -118,22 +118,22 @@ internal sealed class GuardFile : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // It belongs to another user, so no agent of this one has written a deadline there.
+            // The file belongs to another user, so no agent of this user has written a deadline to it.
             return null;
         }
     }
 
-    /// <summary>Opens it, made when it is missing.</summary>
-    /// <exception cref="IOException">It can be neither read nor made.</exception>
+    /// <summary>Opens the file, and creates it if it is missing.</summary>
+    /// <exception cref="IOException">The file cannot be read or created.</exception>
     internal static GuardFile Open(string path)
     {
-        // Its directory may belong to another user, who could let root write elsewhere.
+        // The directory may belong to another user, who could use a symbolic link to redirect root's writes.
         if (new FileInfo(path).LinkTarget is not null)
         {
             File.Delete(path);
         }
 
-        // Shared by two processes, so without the lock that .NET would put on it.
+        // Two processes share the file, so .NET must not lock it.
         var options = new FileStreamOptions
         {
             Mode = File.Exists(path) ? FileMode.Open : FileMode.CreateNew,
@@ -148,7 +148,7 @@ internal sealed class GuardFile : IDisposable
         using var stream = new FileStream(path, options);
         if (OperatingSystem.IsLinux() && Path.GetFileName(new FileInfo(Posix.PathOf(stream)).LinkTarget) != Path.GetFileName(path))
         {
-            throw new IOException($"'{path}' was replaced by a link while it was opened.");
+            throw new IOException($"'{path}' was replaced by a symbolic link while it was being opened");
         }
 
         if (stream.Length < Size)

@@ -5,25 +5,26 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>
-/// The guard: kills every process of a data directory once the deadline has passed that the agent keeps pushing back. It needs nothing of
-/// the agent, so a frozen or dead one stops it as little as a lost network does.
+/// The software watchdog: kills all processes of a data directory when the agent fails to extend its deadline. It does not depend on the
+/// agent, so it also works when the agent is frozen or dead, or the network is down.
 /// </summary>
 internal static class GuardLoop
 {
-    /// <summary>The environment variable in which the agent names the guard's file. Agents of earlier versions do not set it.</summary>
+    /// <summary>The environment variable in which the agent passes the path of the shared file. Version 0.1.0 does not set it.</summary>
     public const string FileVariable = "PGCLUSTER_GUARD_FILE";
 
-    // Bounds how late a deadline is seen that was brought forward, and how soon the guard of a data directory that was removed ends.
+    // Limits the delay in noticing that the deadline was moved earlier, or that the data directory was removed.
     private static readonly TimeSpan LongestSleep = TimeSpan.FromMilliseconds(200);
 
-    // The disk may hang, and the watchdog is not released before the deadline is cleared.
-    private static readonly TimeSpan MarkBudget = TimeSpan.FromMilliseconds(100);
+    // Marking the data directory must time out: the disk may hang, and the watchdog device stays open until the deadline is cleared.
+    private static readonly TimeSpan MarkTimeout = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Runs until its data directory is gone, or another guard has taken its place. It keeps its thread: the process has no other work.
+    /// Runs until the data directory is removed or another software watchdog replaces this one. Blocks its thread, because the process has
+    /// no other work.
     /// </summary>
-    /// <param name="log">Where it says what it did.</param>
-    /// <param name="time">The clock of its log, and of the wait for what it has killed.</param>
+    /// <param name="log">Receives a line for each action.</param>
+    /// <param name="time">The clock for log timestamps and for the wait for killed processes.</param>
     public static async Task RunAsync(string dataDirectory, TextWriter log, TimeProvider time)
     {
         var path = Environment.GetEnvironmentVariable(FileVariable);
@@ -51,10 +52,10 @@ internal static class GuardLoop
 
                 await KillAsync(dataDirectory, log, time);
 
-                // An agent of an earlier version would take the marked directory for a standby's.
+                // A 0.1.0 agent would mistake the marked directory for a standby's.
                 if (path is not null && file.Deadline == deadline)
                 {
-                    await Task.WhenAny(new DataDirectory("", dataDirectory).TryMarkDeposedAsync(), Task.Delay(MarkBudget, time));
+                    await Task.WhenAny(new DataDirectory("", dataDirectory).TryMarkDeposedAsync(), Task.Delay(MarkTimeout, time));
                 }
 
                 if (file.Deadline == deadline)
@@ -69,24 +70,24 @@ internal static class GuardLoop
         }
     }
 
-    /// <summary>True when another guard has a deadline in the file beside the data directory: the agent was downgraded.</summary>
+    /// <summary>True when another software watchdog is armed in the file next to the data directory, as after a downgrade.</summary>
     private static bool IsReplaced(string dataDirectory, ProcessIdentity self)
     {
-        using var beside = GuardFile.OpenBesideIfInUse(dataDirectory);
-        return beside is not null && beside.Guard != self && beside.Deadline > BootClock.NowNanoseconds;
+        using var legacy = GuardFile.OpenLegacyIfInUse(dataDirectory);
+        return legacy is not null && legacy.Guard != self && legacy.Deadline > BootClock.NowNanoseconds;
     }
 
     private static async Task KillAsync(string dataDirectory, TextWriter log, TimeProvider time)
     {
-        // Nothing to say where the agent's own stop came first.
+        // Log nothing if the agent has already stopped the server.
         var ran = DataDirectoryProcesses.FindAll(dataDirectory).Count > 0;
         await DataDirectoryProcesses.KillAllAsync(dataDirectory, time, CancellationToken.None);
         if (ran)
         {
             await log.WriteLineAsync(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {dataDirectory}: its agent has not renewed the leader's "
-                    + $"lease in time"));
+                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {dataDirectory}: "
+                    + $"the agent did not renew the leader lease in time"));
             await log.FlushAsync();
         }
     }

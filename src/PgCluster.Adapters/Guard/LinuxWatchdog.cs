@@ -20,7 +20,7 @@ internal sealed partial class LinuxWatchdog : IWatchdogDevice
         }
         catch (UnauthorizedAccessException e)
         {
-            throw new IOException($"{path} may not be opened for writing", e);
+            throw new IOException($"could not open {path} for writing: permission denied", e);
         }
 
         var seconds = (int)timeout.TotalSeconds;
@@ -28,7 +28,8 @@ internal sealed partial class LinuxWatchdog : IWatchdogDevice
         {
             var error = Marshal.GetLastPInvokeErrorMessage();
             Close();
-            throw new IOException(string.Create(CultureInfo.InvariantCulture, $"{path} is no watchdog whose timeout can be set: {error}"));
+            throw new IOException(
+                string.Create(CultureInfo.InvariantCulture, $"could not set the timeout of watchdog device {path}: {error}"));
         }
 
         return TimeSpan.FromSeconds(seconds);
@@ -43,7 +44,7 @@ internal sealed partial class LinuxWatchdog : IWatchdogDevice
             _device = null;
             try
             {
-                // Closed without this letter the device goes on.
+                // The "magic close" character. Without it, the timer keeps running after the device is closed.
                 RandomAccess.Write(device, "V"u8, 0);
             }
             finally

@@ -8,10 +8,10 @@ using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Guard;
 
-/// <summary>The agent's side of its guard: starts it when it is not there, and writes the deadline it goes by.</summary>
+/// <summary>The agent's side of the software watchdog: starts the process if it is not running, and writes its deadline.</summary>
 internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
 {
-    private static readonly TimeSpan StartBudget = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(5);
 
     private readonly IReadOnlyList<string> _command;
@@ -25,12 +25,12 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
     private string _path;
     private bool _watchdogRequired;
 
-    /// <summary>Opens the guard of a data directory; starts nothing yet.</summary>
-    /// <param name="command">The program and its first arguments, before the data directory: what runs <see cref="GuardLoop"/>.</param>
-    /// <param name="logFile">Where the guard says what it did.</param>
-    /// <param name="time">The clock of waits.</param>
-    /// <param name="runtimeDirectory">Where the guard's file is; empty for beside the data directory.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: that file cannot be written.</exception>
+    /// <summary>Opens the shared file of a data directory. Does not start the process.</summary>
+    /// <param name="command">The program that runs <see cref="GuardLoop"/>, and the arguments that precede the data directory.</param>
+    /// <param name="logFile">The log file of the software watchdog.</param>
+    /// <param name="time">The clock for waits.</param>
+    /// <param name="runtimeDirectory">The directory of the shared file; empty to put it next to the data directory.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the shared file is not writable.</exception>
     public ProcessGuard(
         IReadOnlyList<string> command, string dataDirectory, string logFile, TimeProvider time, ILogger<ProcessGuard> logger,
         string runtimeDirectory = "")
@@ -54,24 +54,24 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"the agent cannot write its guard's file {_path}: {e.Message}; set agent.handoff_directory to a directory of "
-                    + $"the agent's user",
+                $"could not write the software watchdog's file {_path}: {e.Message}; set agent.handoff_directory to a directory that the "
+                    + $"agent's user owns",
                 e);
         }
 
-        // A deadline that no guard looks at is of an earlier start of the machine.
+        // A deadline without a running software watchdog is left over from before a reboot.
         if (!_file.Guard.IsRunning)
         {
             _file.Deadline = 0;
         }
 
-        JoinGuardBeside();
+        AdoptLegacyGuard();
     }
 
-    /// <summary>Says which watchdog the guard is to use; also one that runs already.</summary>
-    /// <param name="mode">Whether.</param>
-    /// <param name="device">The device.</param>
-    /// <param name="timing">When the machine has to have been reset.</param>
+    /// <summary>Configures the watchdog device. Also applies to a software watchdog that is already running.</summary>
+    /// <param name="mode">The value of leader.watchdog.</param>
+    /// <param name="device">The path of the device.</param>
+    /// <param name="timing">Determines the time by which the device must have reset the host.</param>
     public void UseWatchdog(WatchdogMode mode, string device, LeaderTiming timing)
     {
         _watchdogRequired = mode == WatchdogMode.Required;
@@ -92,12 +92,12 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         var began = _time.GetTimestamp();
         while (_watchdogRequired && _file.Watchdog != WatchdogState.Usable)
         {
-            if (_file.Watchdog == WatchdogState.Unusable || _time.GetElapsedTime(began) > StartBudget)
+            if (_file.Watchdog == WatchdogState.Unusable || _time.GetElapsedTime(began) > StartTimeout)
             {
                 throw new PgClusterException(
                     Reason.NotSupportedHere,
-                    $"leader.watchdog is required, and {_file.WatchdogDevice} cannot be used, so this node must not lead; "
-                        + $"{_logFile} says why");
+                    $"this node cannot become the leader: leader.watchdog is required, but {_file.WatchdogDevice} cannot be used; "
+                        + $"see {_logFile}");
             }
 
             await Task.Delay(Poll, _time, cancellationToken);
@@ -109,7 +109,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
 
     public void Disarm() => _file.Deadline = 0;
 
-    /// <summary>Lets go; the guard goes on.</summary>
+    /// <summary>Closes the shared file. The software watchdog keeps running.</summary>
     public void Dispose()
     {
         _file.Dispose();
@@ -122,7 +122,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         await _gate.WaitAsync(cancellationToken);
         try
         {
-            if (_file.Guard.IsRunning || JoinGuardBeside())
+            if (_file.Guard.IsRunning || AdoptLegacyGuard())
             {
                 return;
             }
@@ -136,11 +136,12 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
             var began = _time.GetTimestamp();
             while (!_file.Guard.IsRunning)
             {
-                if (process.HasExited || _time.GetElapsedTime(began) > StartBudget)
+                if (process.HasExited || _time.GetElapsedTime(began) > StartTimeout)
                 {
                     throw new PgClusterException(
                         Reason.MissingProgram,
-                        string.Create(CultureInfo.InvariantCulture, $"the guard of {_dataDirectory} did not start; {_logFile} says why"));
+                        string.Create(
+                            CultureInfo.InvariantCulture, $"the software watchdog for {_dataDirectory} did not start; see {_logFile}"));
                 }
 
                 await Task.Delay(Poll, _time, cancellationToken);
@@ -155,27 +156,27 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
     }
 
     /// <summary>
-    /// Continues with the guard of an earlier version, which reads the file beside the data directory. It has that agent's last deadline,
-    /// and would kill the server if this agent wrote its deadlines elsewhere.
+    /// Adopts a software watchdog of version 0.1.0, which reads the file next to the data directory. It holds the previous agent's last
+    /// deadline, and would kill the server if this agent wrote its deadlines elsewhere.
     /// </summary>
-    private bool JoinGuardBeside()
+    private bool AdoptLegacyGuard()
     {
-        if (_path == GuardFile.PathOf(_dataDirectory) || GuardFile.OpenBesideIfInUse(_dataDirectory) is not { } beside)
+        if (_path == GuardFile.PathOf(_dataDirectory) || GuardFile.OpenLegacyIfInUse(_dataDirectory) is not { } legacy)
         {
             return false;
         }
 
         if (_file.WatchdogLimit > TimeSpan.Zero)
         {
-            (beside.WatchdogMargin, beside.WatchdogLimit, beside.WatchdogDevice) =
+            (legacy.WatchdogMargin, legacy.WatchdogLimit, legacy.WatchdogDevice) =
                 (_file.WatchdogMargin, _file.WatchdogLimit, _file.WatchdogDevice);
         }
 
-        (_file, _path) = (beside, GuardFile.PathOf(_dataDirectory));
+        (_file, _path) = (legacy, GuardFile.PathOf(_dataDirectory));
         _opened.Deadline = 0;
         return true;
     }
 
-    [LoggerMessage(3101, LogLevel.Information, "The guard of {DataDirectory} runs as process {Pid}")]
+    [LoggerMessage(3101, LogLevel.Information, "Started the software watchdog for {DataDirectory} as process {Pid}")]
     private partial void LogStarted(string dataDirectory, int pid);
 }

@@ -3,45 +3,46 @@ using System.Globalization;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>
-/// The guard's watchdog: fed while a deadline is set, and not so late that it could reset the machine after somebody else may lead:
+/// Feeds the watchdog device while a deadline is set. Feeding stops early enough for the device to reset the host before another node can
+/// acquire the leader lease:
 /// <code>
 /// renewal sent                       StopAfter    KillAfter      TimeToLive
-///     |---- fed ---->|                   |-- stops ->|- killed -->| reset, if nobody was there to stop or kill
+///     |---- fed ---->|                   |-- stops ->|- killed -->| reset, if the server was neither stopped nor killed
 ///                    |&lt;------------- the device's timeout ------->|
 /// </code>
-/// A server that is stopped or killed in time has no deadline any more, and the device is closed before its timeout is over.
+/// When the server is stopped or killed in time, the deadline is cleared and the device is closed before it times out.
 /// </summary>
 /// <param name="device">The device.</param>
-/// <param name="log">Where it says that the device cannot be used.</param>
+/// <param name="log">Receives the error when the device cannot be used.</param>
 internal sealed class WatchdogFeed(IWatchdogDevice device, TextWriter log) : IDisposable
 {
-    // The shortest that leaves a busy machine the time to feed it.
+    // The shortest timeout that still lets a busy host feed the device in time.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
-    private string? _looked;
+    private string? _testedPath;
     private TimeSpan _timeout;
     private bool _isOpen;
 
-    /// <summary>One look: opens, feeds or closes the device, and says in the file whether it can be used.</summary>
-    /// <param name="file">What the agent asks for.</param>
-    /// <param name="now">By <see cref="Process.BootClock"/>, in nanoseconds.</param>
+    /// <summary>Runs one iteration: opens, feeds or closes the device, and records in the file whether it is usable.</summary>
+    /// <param name="file">The shared file with the agent's settings and deadline.</param>
+    /// <param name="now">The <see cref="Process.BootClock"/> time, in nanoseconds.</param>
     public void Turn(GuardFile file, long now)
     {
         var path = file.WatchdogDevice;
         if (path.Length == 0)
         {
             Release();
-            (_looked, file.Watchdog) = (null, WatchdogState.None);
+            (_testedPath, file.Watchdog) = (null, WatchdogState.None);
             return;
         }
 
         try
         {
-            if (_looked != path)
+            if (_testedPath != path)
             {
-                // Whether it can be used has to be known before this node leads, not when.
+                // Test the device now: the agent needs the result before this node becomes the leader.
                 Release();
-                _looked = path;
+                _testedPath = path;
                 Use(file, path);
                 Release();
             }
@@ -66,7 +67,7 @@ internal sealed class WatchdogFeed(IWatchdogDevice device, TextWriter log) : IDi
         {
             _isOpen = false;
             file.Watchdog = WatchdogState.Unusable;
-            log.WriteLine($"pgcluster guard: the watchdog cannot be used: {e.Message}");
+            log.WriteLine($"pgcluster guard: cannot use the watchdog device: {e.Message}");
             log.Flush();
         }
     }
@@ -84,7 +85,7 @@ internal sealed class WatchdogFeed(IWatchdogDevice device, TextWriter log) : IDi
             Release();
             throw new IOException(string.Create(
                 CultureInfo.InvariantCulture,
-                $"the shortest timeout of {path} is {_timeout.TotalSeconds} s, more than two thirds of leader.ttl"));
+                $"the shortest timeout of {path} is {_timeout.TotalSeconds} s, which is more than two thirds of leader.ttl"));
         }
 
         file.Watchdog = WatchdogState.Usable;
@@ -100,10 +101,10 @@ internal sealed class WatchdogFeed(IWatchdogDevice device, TextWriter log) : IDi
     }
 }
 
-/// <summary>What a guard says of its watchdog.</summary>
+/// <summary>The state of the watchdog device, as reported by the software watchdog.</summary>
 internal enum WatchdogState : long
 {
-    /// <summary>It has not looked yet, or is not to use one.</summary>
+    /// <summary>The device has not been tested yet, or none is configured.</summary>
     None = 0,
 
     /// <summary>The device can be used.</summary>
@@ -113,18 +114,18 @@ internal enum WatchdogState : long
     Unusable,
 }
 
-/// <summary>A watchdog: from <see cref="Open"/> on it resets the machine unless it is fed in time.</summary>
+/// <summary>A watchdog device. After <see cref="Open"/>, it resets the host unless it is fed in time.</summary>
 internal interface IWatchdogDevice
 {
-    /// <summary>Opens it with the timeout that is nearest to the one asked for, and returns that.</summary>
+    /// <summary>Opens the device, sets the supported timeout that is nearest to the requested one, and returns that timeout.</summary>
     /// <param name="path">The device.</param>
     /// <param name="timeout">Whole seconds.</param>
-    /// <exception cref="IOException">It cannot be used, and why.</exception>
+    /// <exception cref="IOException">The device cannot be used.</exception>
     TimeSpan Open(string path, TimeSpan timeout);
 
-    /// <summary>Begins the timeout anew.</summary>
+    /// <summary>Restarts the timeout.</summary>
     void Feed();
 
-    /// <summary>Stops it, so that it resets nothing.</summary>
+    /// <summary>Disarms and closes the device.</summary>
     void Close();
 }

@@ -55,9 +55,11 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         {
             yield return OsAccount.IsRoot
                 ? new(
-                    "Systemd", CheckStatus.Failed, "systemd does not run on this host", "set the services up by hand",
+                    "Systemd", CheckStatus.Failed, "systemd is not running on this host", "set up the services manually",
                     Reason.NotSupportedHere)
-                : new("Root", CheckStatus.Failed, "the setup writes to /etc and starts services", "run it as root", Reason.AccessDenied);
+                : new(
+                    "Root", CheckStatus.Failed, "the setup needs root privileges to write to /etc and to start services",
+                    "run pgcluster host setup as root", Reason.AccessDenied);
             yield break;
         }
 
@@ -70,26 +72,29 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         var missing = string.Join(' ', packages.Where(p => p.IsMissing).Select(p => p.Package));
         yield return missing.Length == 0
             ? new("Packages", CheckStatus.Passed, "the required packages are installed")
-            : new("Packages", CheckStatus.Failed, $"not installed: {missing}", $"apt install {missing}", Reason.MissingProgram);
+            : new(
+                "Packages", CheckStatus.Failed, $"required packages are not installed: {missing}", $"run apt install {missing}",
+                Reason.MissingProgram);
 
         var (etcd, tls) = (host.Config.Etcd, host.Config.Tls);
         string[] named =
             [etcd.CaFile, etcd.CertFile, etcd.KeyFile, tls.CaFile, tls.CertFile, tls.KeyFile, host.Config.Postgres.PasswordFile];
         yield return Array.Find(named, file => file.Length > 0 && !File.Exists(file)) is { } absent
-            ? new("Files", CheckStatus.Failed, $"{absent} does not exist", "copy it to this host", Reason.InvalidConfiguration)
-            : new("Files", CheckStatus.Passed, "the certificates and password files of the configuration exist");
+            ? new("Files", CheckStatus.Failed, $"{absent} does not exist", "copy the file to this host", Reason.InvalidConfiguration)
+            : new("Files", CheckStatus.Passed, "all configured certificate and password files exist");
 
         if (host.Node.DataDirectory.Length == 0)
         {
             yield return new(
-                "DataDirectory", CheckStatus.Failed, $"{host.Node.Name} has no data_directory", "set it", Reason.InvalidConfiguration);
+                "DataDirectory", CheckStatus.Failed, $"node {host.Node.Name} has no data_directory",
+                "set data_directory in its [[nodes]] entry", Reason.InvalidConfiguration);
         }
 
         if (NeedsEtcdSettings
             && (host.EtcdMembers[host.Node.Name].Scheme != Uri.UriSchemeHttps || etcd.CaFile.Length == 0 || etcd.CertFile.Length == 0))
         {
             yield return new("EtcdTls", CheckStatus.Failed, "etcd would accept clients without a certificate",
-                "use https endpoints and set etcd.ca_file, etcd.cert_file and etcd.key_file, or configure etcd by hand",
+                "use https endpoints and set etcd.ca_file, etcd.cert_file and etcd.key_file, or configure etcd manually",
                 Reason.InvalidConfiguration);
         }
 
@@ -99,14 +104,16 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
             if (files.WouldReplaceDatabases)
             {
                 yield return new(
-                    "PoolerUnused", CheckStatus.Failed, $"{pooler.ConfigFile} has databases, and the proxy would replace the file",
-                    $"create {pooler.TemplateFile} from it");
+                    "PoolerUnused", CheckStatus.Failed,
+                    $"{pooler.ConfigFile} already defines databases, and the proxy would overwrite the file",
+                    $"create the template {pooler.TemplateFile} from that file");
             }
 
             if (host.Config.Postgres.AllowFrom.Count == 0)
             {
                 yield return new(
-                    "AllowFrom", CheckStatus.Failed, "the pooler would admit no client", "set postgres.allow_from",
+                    "AllowFrom", CheckStatus.Failed, "PgBouncer would reject all clients, because postgres.allow_from is empty",
+                    "set postgres.allow_from to the networks of the applications",
                     Reason.InvalidConfiguration);
             }
         }

@@ -118,9 +118,10 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             // The answer is not quoted: it may repeat the login.
             var isTemporary = e.InnerException is SmtpCommandException answer && IsTemporary(answer.StatusCode);
             return isTemporary
-                ? new(DeliveryStatus.Temporary, $"{server} cannot check the login of {receiver.User} at present")
+                ? new(DeliveryStatus.Temporary, $"{server} is temporarily unable to authenticate {receiver.User}")
                 : new(DeliveryStatus.Denied,
-                    $"{server} refused the login of {receiver.User}; check user, and the password in {receiver.PasswordFile}");
+                    $"{server} refused the login of {receiver.User}; check the receiver's user option and the password in "
+                        + $"{receiver.PasswordFile}");
         }
         catch (SmtpCommandException) when (_accepted == 0 && _refused.Count > 0)
         {
@@ -132,17 +133,17 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
         {
             var status = IsTemporary(e.StatusCode) ? DeliveryStatus.Temporary
                 : e.ErrorCode == SmtpErrorCode.MessageNotAccepted ? DeliveryStatus.Rejected : DeliveryStatus.Denied;
-            return new(status, $"{server} did not take the mail: {(int)e.StatusCode} {e.Message}{_loginNote}");
+            return new(status, $"{server} did not accept the mail: {(int)e.StatusCode} {e.Message}{_loginNote}");
         }
         catch (SslHandshakeException e)
         {
             cancellationToken.ThrowIfCancellationRequested();
             return new(DeliveryStatus.Temporary,
-                $"TLS with {server} failed: {e.GetBaseException().Message}; check ca_file and implicit_tls");
+                $"the TLS handshake with {server} failed: {e.GetBaseException().Message}; check ca_file and implicit_tls");
         }
         catch (Exception e) when (e is NotSupportedException or ServiceNotAuthenticatedException or FormatException)
         {
-            return new(DeliveryStatus.Denied, $"{server} did not take the mail: {e.Message}{_loginNote}");
+            return new(DeliveryStatus.Denied, $"{server} did not accept the mail: {e.Message}{_loginNote}");
         }
         catch (Exception e) when (e is ProtocolException or SocketException or IOException)
         {
@@ -154,7 +155,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
         await DisconnectAsync(quit: true, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return _refused.Count == 0
             ? Delivery.Done
-            : new(DeliveryStatus.Partial, $"{Refusals()}; the other recipients have the mail")
+            : new(DeliveryStatus.Partial, $"{Refusals()}; the mail was sent to the other recipients")
             {
                 Deferred = [.. _refused.Where(r => IsTemporary(r.Answer.StatusCode)).Select(r => r.Address)],
             };
@@ -170,7 +171,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
         if (!Capabilities.HasFlag(SmtpCapabilities.Authentication))
         {
             // It may relay for this host without one.
-            _loginNote = "; it offers no login";
+            _loginNote = "; the server does not offer authentication";
             return;
         }
 

@@ -23,7 +23,8 @@ internal sealed class NotificationSender(TimeProvider time) : INotificationSende
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             var hint = receiver is { Type: NotificationType.Mail, UsesImplicitTls: false } && !isSent ? " and implicit_tls" : "";
-            return Failed($"not done within {DurationText.Format(receiver.Timeout)}; check the receiver{hint}, or raise its timeout");
+            return Failed(
+                $"the delivery timed out after {DurationText.Format(receiver.Timeout)}; check the receiver{hint}, or raise its timeout");
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)
         {
@@ -41,7 +42,7 @@ internal sealed class NotificationSender(TimeProvider time) : INotificationSende
         var exit = ProgramExit.Start(new(command[0], [.. command.Skip(1)]) { Input = input }, cancellationToken);
         sent();
         var code = await exit;
-        var error = $"{command[0]} ended with exit code {code}; run it as the agent's user to see why";
+        var error = $"{command[0]} exited with code {code}; run it as the agent's user to see the error";
         return code switch
         {
             0 => Delivery.Done,

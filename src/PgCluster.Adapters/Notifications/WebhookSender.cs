@@ -18,7 +18,9 @@ internal static class WebhookSender
         if (!Uri.TryCreate(File.ReadLines(file).FirstOrDefault(), UriKind.Absolute, out var url)
             || url is not ({ Scheme: "https" } or { Scheme: "http", IsLoopback: true }))
         {
-            return new(DeliveryStatus.Temporary, $"the first line of {file} is no https:// URL; http:// is for this machine only");
+            return new(
+                DeliveryStatus.Temporary,
+                $"the first line of {file} is not an https:// URL; http:// is allowed only for loopback addresses");
         }
 
         using var handler =
@@ -48,7 +50,7 @@ internal static class WebhookSender
             var cause = e.GetBaseException() is SocketException socket ? socket.SocketErrorCode.ToString() : e.HttpRequestError.ToString();
             return new(
                 content.IsSent ? DeliveryStatus.Unknown : DeliveryStatus.Temporary,
-                $"no answer ({cause}); check the URL in {file}, and that this host reaches it and trusts its CA (ca_file)");
+                $"the receiver did not respond ({cause}); check the URL in {file}, the network route and the trusted CA (ca_file)");
         }
     }
 
@@ -59,13 +61,13 @@ internal static class WebhookSender
         return code switch
         {
             >= 200 and < 300 => Delivery.Done,
-            408 or 425 or 429 or >= 500 => new(DeliveryStatus.Temporary, $"the answer is HTTP {code}; the receiver is busy or failing")
+            408 or 425 or 429 or >= 500 => new(DeliveryStatus.Temporary, $"the receiver returned HTTP {code}; it is overloaded or failing")
             {
                 // A date is counted from the receiver's own clock.
                 RetryAfter = wait?.Delta ?? (wait?.Date - (answer.Headers.Date ?? time.GetUtcNow())),
             },
-            400 or 413 or 415 or 422 => new(DeliveryStatus.Rejected, $"the answer is HTTP {code}; check the receiver's type"),
-            _ => new(DeliveryStatus.Denied, $"the answer is HTTP {code}; check the URL in {file}, and the receiver's type"),
+            400 or 413 or 415 or 422 => new(DeliveryStatus.Rejected, $"the receiver returned HTTP {code}; check the receiver's type"),
+            _ => new(DeliveryStatus.Denied, $"the receiver returned HTTP {code}; check the URL in {file} and the receiver's type"),
         };
     }
 

@@ -59,7 +59,7 @@ internal sealed partial class PacemakerTools
             monitor.WaitForExit();
             if (monitor.ExitCode == NotFound)
             {
-                told.TryComplete(new PgClusterException(Reason.MissingProgram, "'crm_mon' could not be started: it is not there."));
+                told.TryComplete(new PgClusterException(Reason.MissingProgram, "could not start 'crm_mon': the program was not found"));
             }
         }
         catch (PgClusterException e)

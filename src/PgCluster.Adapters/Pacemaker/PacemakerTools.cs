@@ -36,7 +36,7 @@ internal sealed partial class PacemakerTools : IPacemaker
         var id = nodeId.TrimStart();
         if (id.Length == 0 || !id.All(char.IsAsciiDigit))
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"'{nodeId}' is no id of a corosync node: it has to be one number");
+            throw new PgClusterException(Reason.InvalidArgument, $"'{nodeId}' is not a valid Corosync node id: expected a number");
         }
 
         // Up to Corosync 3.0 it says nothing of a node that it does not know, and calls that a success.
@@ -45,7 +45,7 @@ internal sealed partial class PacemakerTools : IPacemaker
             ? address
             : throw new PgClusterException(
                 Reason.PacemakerUnavailable,
-                $"corosync knows no address of node {id}: name the node in [[nodes]], or see corosync-cfgtool -s");
+                $"Corosync has no address for node {id}; add the node to [[nodes]], or check corosync-cfgtool -s");
     }
 
     public Task MoveAsync(string group, string node, TimeSpan lifetime, CancellationToken cancellationToken) => MoveAsync(
@@ -90,9 +90,9 @@ internal sealed partial class PacemakerTools : IPacemaker
     public bool HasLockFile(string temporaryDirectory) => File.Exists(Path.Combine(temporaryDirectory, LockFile));
 
     public void MakeLockFile(string temporaryDirectory) =>
-        Change(temporaryDirectory, "made", path => DurableFile.Write(path, "", UnixFileMode.UserRead | UnixFileMode.UserWrite));
+        Change(temporaryDirectory, "create", path => DurableFile.Write(path, "", UnixFileMode.UserRead | UnixFileMode.UserWrite));
 
-    public void RemoveLockFile(string temporaryDirectory) => Change(temporaryDirectory, "removed", File.Delete);
+    public void RemoveLockFile(string temporaryDirectory) => Change(temporaryDirectory, "remove", File.Delete);
 
     private static void Change(string temporaryDirectory, string what, Action<string> change)
     {
@@ -102,7 +102,7 @@ internal sealed partial class PacemakerTools : IPacemaker
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new PgClusterException(Reason.AccessDenied, $"{LockFile} in {temporaryDirectory} cannot be {what}: {e.Message}", e);
+            throw new PgClusterException(Reason.AccessDenied, $"could not {what} {LockFile} in {temporaryDirectory}: {e.Message}", e);
         }
     }
 

@@ -21,7 +21,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     public IPoolerAgent Pooler(string name, string keeper)
     {
-        var (peer, who) = (At(keeper), $"the keeper of pooler {name}");
+        var (peer, who) = (At(keeper), $"the controller of pooler {name}");
 
         // What pgsql-cluster-manager's agent does not tell of its pooler is in the configuration.
         var pgcm = peer.HasPgcm && config.Poolers.FirstOrDefault(p => p.Name == name) is { } known
@@ -34,7 +34,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     {
         var who = config.Nodes.FirstOrDefault(n => n.Agent.ToString() == keeper) is { } node
             ? $"the agent of {node.Name}"
-            : $"the proxy of {config.Poolers.FirstOrDefault(p => p.Keeper.ToString() == keeper)?.Name ?? "no pooler of the configuration"}";
+            : $"the proxy of {config.Poolers.FirstOrDefault(p => p.Keeper.ToString() == keeper)?.Name ?? "an unknown pooler"}";
         return new GrpcDaemonControl(new DaemonKeeper.DaemonKeeperClient(At(keeper).Ours(who, Reason.AgentUnreachable)));
     }
 
@@ -76,7 +76,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     {
         var node = config.Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
             Reason.NodeNotFound,
-            $"no node is named {name}; there are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = name };
+            $"node {name} does not exist; the nodes are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = name };
         return At(node.Agent.ToString()).Ours($"the agent of {name}", Reason.AgentUnreachable);
     }
 

@@ -42,14 +42,17 @@ internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient 
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.AgentUnreachable, $"{who} does not answer within {DurationText.Format(budget)}", e);
+            throw new PgClusterException(Reason.AgentUnreachable, $"{who} did not respond within {DurationText.Format(budget)}", e);
         }
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
             throw new PgClusterException(
-                Reason.NotSupportedHere, $"{who} is too old for this; install this version there, then Update-PgDaemon", e)
+                Reason.NotSupportedHere,
+                $"{who} runs a PgCluster version that does not support this request; upgrade the package on its host, "
+                    + $"then run Update-PgDaemon",
+                e)
             {
-                Remedy = "Install this version there, then run Update-PgDaemon.",
+                Remedy = "Install this version of PgCluster on that host, then run Update-PgDaemon.",
             };
         }
     }

@@ -42,7 +42,7 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         var request = new InspectServerRequest { Upstreams = { upstreams } };
         var answer = await agent.InspectServerAsync(request, cancellationToken: cancellationToken);
         return EngineJson.Read(answer.InspectionJson, EngineJson.Default.NodeInspection)
-            ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} sent an inspection that cannot be read");
+            ?? throw new PgClusterException(Reason.AgentUnreachable, $"could not parse the inspection result from the agent of {name}");
     }
 
     public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
@@ -170,8 +170,8 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
             ? report
             : throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"what answers at the address of {name}'s agent is the agent of {report.Name}: 'agent' of one of them is wrong in the "
-                    + $"configuration, or it was started with the wrong name")
+                $"the agent at the address of {name} identifies itself as {report.Name}; check the 'agent' option of both nodes, "
+                    + $"and the node name that the agent was started with")
             { Target = name };
     }
 }

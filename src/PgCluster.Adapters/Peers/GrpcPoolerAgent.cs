@@ -42,7 +42,7 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
         var request = new RestartPoolerRequest { Pooler = pooler, MayDrop = mayDrop, PlanOnly = planOnly };
         var answer = await keeper.RestartPoolerAsync(request, cancellationToken: cancellationToken);
         return PoolerRestartJson.FromJson(answer.RestartJson)
-            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "keeper", pooler);
+            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "controller", pooler);
     }
 
     /// <summary>Asks ours, and pgsql-cluster-manager's where it is that.</summary>
@@ -77,7 +77,7 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     {
         var answer = await keeper.GetPoolerAsync(new GetPoolerRequest { Pooler = pooler }, cancellationToken: cancellationToken);
         return PoolerRegistration.FromJson(answer.PoolerJson)
-            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "keeper", pooler);
+            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "controller", pooler);
     }
 
     private async Task<PgCluster.PauseLease> PauseOursAsync(

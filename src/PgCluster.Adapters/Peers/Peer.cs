@@ -38,7 +38,7 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
     /// <inheritdoc cref="Ours"/>
     public CallInvoker Pgcm(string who, Reason unreachable)
     {
-        var channel = _pgcm ?? throw new InvalidOperationException("it has no such address");
+        var channel = _pgcm ?? throw new InvalidOperationException("the peer has no pgsql-cluster-manager address");
         return channel.Intercept(new PeerFailures(who, channel.Target, unreachable, (failure, _) =>
         {
             // It may be ours when it is back.
@@ -67,7 +67,8 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
         if (_isPgcm)
         {
             throw new PgClusterException(
-                Reason.ForeignAgent, $"nobody listens at {_ours.Target}, and pgsql-cluster-manager's agent does at {_pgcm!.Target}",
+                Reason.ForeignAgent,
+                $"no PgCluster agent listens at {_ours.Target}, but a pgsql-cluster-manager agent listens at {_pgcm!.Target}",
                 failure);
         }
     }

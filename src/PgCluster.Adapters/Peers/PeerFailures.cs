@@ -14,10 +14,10 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
 {
     /// <summary>The error for an answer that cannot be parsed.</summary>
     public static PgClusterException Unreadable(Reason reason, string peer, string target) =>
-        new(reason, $"the {peer} of {target} answers in a form this version does not read")
+        new(reason, $"could not parse the response from the {peer} of {target}")
         {
             Target = target,
-            Remedy = $"Upgrade PgCluster here to the version of that {peer}.",
+            Remedy = $"Upgrade PgCluster on this machine to the version that the {peer} runs.",
         };
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
@@ -57,13 +57,13 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
         catch (PgClusterException e) when (e.Reason == Reason.ForeignAgent)
         {
             return new PgClusterException(
-                Reason.ForeignAgent, $"{who} is pgsql-cluster-manager's, which does not know {method}: {e.Message}", e);
+                Reason.ForeignAgent, $"{who} is a pgsql-cluster-manager agent, which does not support {method}: {e.Message}", e);
         }
 
         return GrpcReason.Find(failure) is { } reason
             ? new PgClusterException(reason, failure.Status.Detail, failure) { Remedy = GrpcReason.FindRemedy(failure) }
             : new PgClusterException(
                 failure.StatusCode == StatusCode.Unauthenticated ? Reason.AccessDenied : unreachable,
-                $"{who} at {address} does not answer {method}: {failure.Describe()}", failure);
+                $"{who} at {address} did not respond to {method}: {failure.Describe()}", failure);
     }
 }

@@ -33,7 +33,7 @@ internal static class PeerMessages
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>.</exception>
     public static OperationToken FromWire(Wire.Operation? operation) => operation is { Id.Length: > 0, LockKey.Length: > 0 }
         ? new OperationToken(operation.Id, operation.LockKey, operation.LockRevision)
-        : throw new PgClusterException(Reason.LockLost, "the call does not say under which operation and lock it is made");
+        : throw new PgClusterException(Reason.LockLost, "the request carries no operation id or no cluster lock");
 
     /// <summary>To the wire.</summary>
     public static Wire.PauseLease ToWire(PauseLease lease) => new()
@@ -162,5 +162,5 @@ internal static class PeerMessages
     private static T Known<T>(string name)
         where T : struct, Enum => Enum.TryParse<T>(name, out var value) && Enum.IsDefined(value)
         ? value
-        : throw new PgClusterException(Reason.InvalidArgument, $"'{name}' is no {typeof(T).Name} of this version");
+        : throw new PgClusterException(Reason.InvalidArgument, $"'{name}' is not a valid {typeof(T).Name} in this version of PgCluster");
 }

@@ -28,8 +28,8 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
         IsPgcm = true,
         State = PoolerState.Active,
         Evidence =
-            "pgsql-cluster-manager's agent answers: Active, because it has no word for whether its pooler is paused, "
-                + "nor for where it leads",
+            "the pooler is assumed to be active: its pgsql-cluster-manager agent responds, but reports neither the pause state nor the "
+                + "server that the pooler points to",
     };
 
     public async Task<PgCluster.PauseLease> PauseAsync(
@@ -51,7 +51,7 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.DeadlineExceeded })
         {
             throw new PgClusterException(
-                Reason.PauseTimeout, $"pgsql-cluster-manager's agent did not have {pooler.Name} paused in {request.Timeout} s",
+                Reason.PauseTimeout, $"the pgsql-cluster-manager agent did not pause {pooler.Name} within {request.Timeout} s",
                 e) { Target = pooler.Name };
         }
     }

@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>What the console answers, as records. Columns are read by name: versions differ in which they have.</summary>
+/// <summary>Converts console results to records. Columns are read by name, because they differ between PgBouncer versions.</summary>
 internal static class ConsoleRows
 {
     private const string NoDatabase = "(nodb)";
@@ -20,20 +20,20 @@ internal static class ConsoleRows
         result.Number(row, "paused") != 0,
         result.Number(row, "disabled") != 0))];
 
-    /// <summary>SHOW SERVERS, without connections to other PgBouncers, which belong to no database.</summary>
+    /// <summary>SHOW SERVERS, without the connections to peer PgBouncers, which belong to no database.</summary>
     public static List<PoolerServer> Servers(QueryResult result) =>
         [.. Rows(result).Where(row => result.Text(row, "database") != NoDatabase).Select(row => new PoolerServer(
             result.Text(row, "database") ?? "", result.Text(row, "addr") ?? "", result.Number(row, "port"),
             result.Text(row, "state") is "active" or "new", result.Text(row, "link") ?? ""))];
 
-    /// <summary>SHOW CLIENTS: by what a server connection calls its client, the id that KILL_CLIENT takes.</summary>
+    /// <summary>SHOW CLIENTS: maps each client's ptr, which is the link column of SHOW SERVERS, to its id for KILL_CLIENT.</summary>
     public static Dictionary<string, string> ClientIds(QueryResult clients) =>
         Rows(clients).Where(row => clients.Text(row, "ptr") is { Length: > 0 })
             .ToDictionary(row => clients.Text(row, "ptr")!, row => clients.Text(row, "id") ?? "", StringComparer.Ordinal);
 
     /// <summary>
-    /// How many connections to the server it may open: a pool for each user of a database that there has been, up to the database's own
-    /// limit. A database without a user yet counts as one with one.
+    /// The maximum number of server connections: one pool for each user that has connected to a database, capped by the database's own
+    /// limit. A database that has had no user yet counts as having one.
     /// </summary>
     public static int MostServers(QueryResult databases, QueryResult pools)
     {
@@ -47,7 +47,7 @@ internal static class ConsoleRows
         });
     }
 
-    /// <summary>The databases that a connection of SHOW SERVERS replicates from.</summary>
+    /// <summary>The databases that have a replication connection in SHOW SERVERS.</summary>
     public static List<string> Replicating(QueryResult result) =>
     [
         .. Rows(result).Where(row => result.Text(row, "replication") is not (null or "none"))
@@ -58,19 +58,19 @@ internal static class ConsoleRows
     public static Dictionary<string, string> Settings(QueryResult config) =>
         Rows(config).ToDictionary(row => config.Text(row, "key") ?? "", row => config.Text(row, "value") ?? "", StringComparer.Ordinal);
 
-    /// <summary>SHOW STATE: true under a pause of everything.</summary>
+    /// <summary>SHOW STATE: true during a global pause.</summary>
     public static bool IsPaused(QueryResult state) =>
         Rows(state).Any(row => state.Text(row, "key") is "paused" or "suspended" && state.Text(row, "value") == "yes");
 
     /// <summary>
-    /// False when a pause of everything is ruled out, because it closes idle and new server connections, or when a paused database
-    /// already explains why clients wait.
+    /// False when idle or new server connections exist, because a global pause would close them. Also false when a paused database already
+    /// explains why clients are waiting.
     /// </summary>
     public static bool MayHideGlobalPause(QueryResult databases, QueryResult pools) =>
         Rows(databases).All(row => databases.Number(row, "paused") == 0)
         && Rows(pools).All(row => pools.Number(row, "sv_idle") + pools.Number(row, "sv_used") + pools.Number(row, "sv_login") == 0);
 
-    /// <summary>SHOW POOLS, with what belongs to it of the settings.</summary>
+    /// <summary>SHOW POOLS, combined with the related settings.</summary>
     public static PoolerCounts Counts(QueryResult pools, PoolerSetup setup)
     {
         var served = Rows(pools).Where(row => pools.Text(row, "database") != PoolerDatabase.ConsoleName).ToArray();

@@ -3,39 +3,39 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>What holds for a whole PgBouncer and stands in no list of its console.</summary>
+/// <summary>Queries process-wide states of PgBouncer that the console's tables do not show.</summary>
 internal static class ConsoleState
 {
-    /// <summary>What it says when it is asked to resume while it shuts down, or, before 1.25, when somebody logs in.</summary>
+    /// <summary>Part of the error that PgBouncer returns during shutdown for RESUME and, before 1.25, for a login.</summary>
     public const string Ending = "shutting down";
 
     private const string Paused = "already";
 
-    /// <summary>True from 1.19 on, which has SHOW STATE.</summary>
-    public static bool IsTold(WireConnection console) => PoolerSetup.IsAtLeast(console.Version, 1, 19);
+    /// <summary>True for PgBouncer 1.19 and later, which have SHOW STATE.</summary>
+    public static bool HasShowState(WireConnection console) => PoolerSetup.IsAtLeast(console.Version, 1, 19);
 
-    /// <summary>True from 1.23 on, where SIGTERM waits until the last client has left.</summary>
+    /// <summary>True for PgBouncer 1.23 and later, where SIGTERM waits for the last client to disconnect.</summary>
     public static bool WaitsForClients(string version) => PoolerSetup.IsAtLeast(version, 1, 23);
 
-    /// <summary>Whether everything is paused, by a PAUSE without a name.</summary>
+    /// <summary>Returns whether a global pause (PAUSE without a database) is in effect.</summary>
     public static async Task<bool> IsPausedAsync(WireConnection console, CancellationToken cancellationToken)
     {
-        if (IsTold(console))
+        if (HasShowState(console))
         {
             var state = await console.QueryAsync("SHOW STATE", cancellationToken);
             state.ThrowIfError();
             return ConsoleRows.IsPaused(state);
         }
 
-        // The console's own database is never paused, and the refusal says whether that was for want of something to do.
+        // Pausing the console's own database always fails, and the error text reveals whether a global pause is already in effect.
         var refused = await console.QueryAsync(ConsoleCommands.On("PAUSE", PoolerDatabase.ConsoleName), cancellationToken);
         return refused.Error?.Message.Contains(Paused, StringComparison.Ordinal) == true;
     }
 
     /// <summary>
-    /// Whether it shuts down, and only waits for its last clients. No command shows it, but a RESUME where nothing is paused is refused
-    /// with the cause, and changes nothing. Not asked before 1.23, where there is no such wait and RESUME would call a shutdown off. None
-    /// of ours may be pausing meanwhile.
+    /// Returns whether PgBouncer is shutting down and waiting for its last clients. No command shows this state, but RESUME with nothing
+    /// paused changes nothing and fails with an error that names it. Versions before 1.23 are not asked: they have no such wait, and RESUME
+    /// would cancel their shutdown. The caller must ensure that it is not pausing at the same time.
     /// </summary>
     public static async Task<bool> IsEndingAsync(WireConnection console, CancellationToken cancellationToken) =>
         WaitsForClients(console.Version)

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>Owner and group of a file, which the base class library does not have. Linux only.</summary>
+/// <summary>Reads and sets the owner and group of a file, for which .NET has no API. Linux only.</summary>
 internal static partial class FileOwner
 {
     private const int CurrentDirectory = -100;
@@ -11,21 +11,20 @@ internal static partial class FileOwner
     private const int GroupOffset = 24;
 
     /// <summary>Gives <paramref name="to"/> the owner and group of <paramref name="from"/>.</summary>
-    /// <exception cref="IOException">It may not, and its new owner would be the only one to read it.</exception>
+    /// <exception cref="IOException">The change is not permitted, and only the new file's owner could read it.</exception>
     public static void Copy(string from, string to, bool othersMayRead)
     {
         var (owner, group) = Read(from);
         if ((owner, group) != Read(to) && ChangeOwner(to, owner, group) != 0 && !othersMayRead)
         {
             throw new IOException(
-                $"{from} belongs to user {owner} and group {group}, which its replacement cannot be given: "
-                    + $"{Marshal.GetLastPInvokeErrorMessage()}");
+                $"could not give the new file the owner of {from} (user {owner}, group {group}): {Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
 
     internal static (uint Owner, uint Group) Read(string path)
     {
-        // struct statx has one layout on every architecture, which struct stat has not.
+        // Unlike struct stat, struct statx has the same layout on every architecture.
         Span<byte> buffer = stackalloc byte[256];
         if (Statx(CurrentDirectory, path, 0, OwnerAndGroup, ref MemoryMarshal.GetReference(buffer)) != 0)
         {

@@ -4,12 +4,12 @@ using System.Net.Sockets;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>Where a PgBouncer listens.</summary>
+/// <summary>The address of a PgBouncer.</summary>
 /// <param name="Host">Host name or address; an absolute path is the directory of its Unix socket.</param>
-/// <param name="Port">Its listen_port: also part of the socket's name.</param>
+/// <param name="Port">The listen_port, which is also part of the socket's name.</param>
 internal sealed record PgBouncerAddress(string Host, int Port)
 {
-    /// <summary>PEM file with the CA that has to vouch for it over TCP; empty to take whoever answers.</summary>
+    /// <summary>The PEM file of the CA that verifies PgBouncer's certificate over TCP; empty to skip verification.</summary>
     public string CaFile { get; init; } = "";
 
     /// <summary>True when <see cref="Host"/> is a directory.</summary>

@@ -5,29 +5,29 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <content>
-/// Its pauses.
+/// Pauses and resumes PgBouncer.
 /// <para>
-/// A pause is made twice over. PAUSE of each database is what SHOW DATABASES shows, survives a RELOAD, and is not lifted by a RESUME
-/// somebody else sends; the global PAUSE after it covers databases that PgBouncer makes on demand or a RELOAD adds, and answers when every
-/// server connection is released. The order is not free: under a global pause PgBouncer refuses to pause a database.
+/// A pause has two parts. First each database is paused: that is visible in SHOW DATABASES, survives a RELOAD, and is not lifted by another
+/// client's global RESUME. Then a global PAUSE covers the databases that are created on demand or added by a RELOAD, and returns when every
+/// server connection is released. The order matters: during a global pause, PgBouncer refuses to pause a database.
 /// </para>
 /// </content>
 internal sealed partial class PgBouncerConsole
 {
-    private static readonly TimeSpan LiftBudget = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LiftRetry = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan ResumeTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ResumeRetryDelay = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(1);
 
     private readonly SemaphoreSlim _pauseGate = new(1, 1);
     private readonly HashSet<string> _pausedByUs = new(StringComparer.Ordinal);
-    private PauseConnections? _ready;
+    private PauseConnections? _prepared;
     private IReadOnlyList<string> _served = [];
     private CancellationTokenSource? _pauseInFlight;
     private bool _isPausedByUs;
 
     public async Task PreparePauseAsync(CancellationToken cancellationToken)
     {
-        if (IsToLetGo || !await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken))
+        if (IsInDisconnectWindow || !await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken))
         {
             return;
         }
@@ -46,7 +46,7 @@ internal sealed partial class PgBouncerConsole
                 throw;
             }
 
-            _ready = connections;
+            _prepared = connections;
         }
         catch (Exception exception) when (exception is IOException or ServerErrorException)
         {
@@ -58,15 +58,15 @@ internal sealed partial class PgBouncerConsole
         }
     }
 
-    /// <summary>Returns when a pause can follow at once, and PgBouncer is logging in to no server.</summary>
+    /// <summary>Waits until the connections for a pause are open and PgBouncer has no server login in progress.</summary>
     public async Task UntilNoLoginAsync(CancellationToken cancellationToken)
     {
-        if (_ready is null)
+        if (_prepared is null)
         {
             await PreparePauseAsync(cancellationToken);
         }
 
-        while (await AskAsync("SHOW POOLS", static (pools, _) => LogsIn(pools), cancellationToken))
+        while (await QueryAndReadAsync("SHOW POOLS", static (pools, _) => LogsIn(pools), cancellationToken))
         {
             await Task.Delay(PollInterval, _time, cancellationToken);
         }
@@ -82,7 +82,7 @@ internal sealed partial class PgBouncerConsole
         }
         catch (OperationCanceledException exception)
         {
-            throw PauseTimeout("another pause of it was under way", exception);
+            throw PauseTimeout("another pause was in progress", exception);
         }
 
         using var source = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -94,12 +94,12 @@ internal sealed partial class PgBouncerConsole
                 _pauseInFlight = source;
             }
 
-            // Everything that a pause or its end needs is connected before the first client waits.
+            // Open every connection that the pause and the resume need before any client has to wait.
             await using var connections = await ConnectPauseAsync(source.Token);
             if (await ConsoleState.IsEndingAsync(connections.Global, source.Token))
             {
                 _isEnding = true;
-                throw new IOException("it is shutting down, and what is paused then cannot be resumed any more");
+                throw new IOException("PgBouncer is shutting down and could not be resumed after a pause");
             }
 
             touched = true;
@@ -107,7 +107,7 @@ internal sealed partial class PgBouncerConsole
             var shown = await PauseEachAsync(connections.Each, marked, source.Token);
             if (Served(shown).Except(marked, StringComparer.Ordinal).ToArray() is { Length: > 0 } added)
             {
-                // Since the connections were made ready.
+                // These databases were added after the connections were prepared.
                 await using var each = await OpenAsync(source.Token);
                 await PauseEachAsync(each, added, source.Token);
             }
@@ -125,13 +125,15 @@ internal sealed partial class PgBouncerConsole
         }
         catch (Exception exception)
         {
-            // A pause outlives its connection: whatever went wrong, nobody may be left waiting.
-            var lifted = !touched || await TryLiftAsync();
-            var suffix = lifted ? "" : "; it could not be resumed again and may still be paused";
+            // A pause outlives its connection, so resume after any failure, or clients would wait indefinitely.
+            var resumed = !touched || await TryResumeAsync();
+            var suffix = resumed ? "" : "; RESUME also failed, so PgBouncer may still be paused";
             if (source.IsCancellationRequested)
             {
                 throw PauseTimeout(
-                    (cancellationToken.IsCancellationRequested ? "server connections were still in use" : "it was resumed meanwhile")
+                    (cancellationToken.IsCancellationRequested
+                        ? "server connections were still in use"
+                        : "a resume request canceled the pause")
                         + suffix,
                     exception);
             }
@@ -149,32 +151,32 @@ internal sealed partial class PgBouncerConsole
         }
     }
 
-    public Task ResumeAsync(CancellationToken cancellationToken) => EndAsync(ofOthers: true, cancellationToken);
+    public Task ResumeAsync(CancellationToken cancellationToken) => EndAsync(includeForeign: true, cancellationToken);
 
-    public Task EndPauseAsync(CancellationToken cancellationToken) => EndAsync(ofOthers: false, cancellationToken);
+    public Task EndPauseAsync(CancellationToken cancellationToken) => EndAsync(includeForeign: false, cancellationToken);
 
-    private async Task EndAsync(bool ofOthers, CancellationToken cancellationToken)
+    private async Task EndAsync(bool includeForeign, CancellationToken cancellationToken)
     {
         lock (_sync)
         {
-            // Its call would never return: PgBouncer forgets whom it owes the answer. Not Cancel, which would go on with that call under
-            // our lock.
+            // Cancel the pending PAUSE, because PgBouncer never responds to it after a RESUME. CancelAsync is used because Cancel would run
+            // the continuation of that call under this lock.
             _ = _pauseInFlight?.CancelAsync();
         }
 
-        await LiftAsync(ofOthers, cancellationToken);
+        await SendResumeAsync(includeForeign, cancellationToken);
     }
 
     private static List<string> Served(IReadOnlyList<PoolerDatabase> databases) =>
         [.. databases.Where(database => !database.IsConsole).Select(database => database.Name)];
 
     /// <summary>
-    /// The connections of a pause, of somebody who may pause: those made ready before, or new ones, and then what is served is known anew
-    /// too.
+    /// Returns the prepared connections for a pause. If there are none, opens new ones, verifies admin privileges and reads the list of
+    /// databases again.
     /// </summary>
     private async Task<PauseConnections> ConnectPauseAsync(CancellationToken cancellationToken)
     {
-        if (Interlocked.Exchange(ref _ready, null) is { } ready)
+        if (Interlocked.Exchange(ref _prepared, null) is { } ready)
         {
             if (ready.AreOpen)
             {
@@ -188,13 +190,13 @@ internal sealed partial class PgBouncerConsole
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"PgBouncer at {_address} may be one of several processes behind that port (so_reuseport), and a pause would reach any of "
-                    + $"them: {PoolerProbe.OwnSocket}")
+                $"cannot pause PgBouncer at {_address}: several processes may share this port (so_reuseport), and PAUSE would reach only "
+                    + $"one of them; {PoolerProbe.OwnSocket}")
             { Target = _address.ToString() };
         }
 
         _served = Served(await ShowDatabasesAsync(cancellationToken));
-        await ProveAdministratorAsync(cancellationToken);
+        await VerifyAdminAsync(cancellationToken);
         var each = await OpenAsync(cancellationToken);
         try
         {
@@ -208,8 +210,8 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// Marks these databases as paused, without waiting for their server connections: the global PAUSE waits for all of them at once.
-    /// The marks are sent in one write, so that all databases begin to queue together. Returns what is shown then.
+    /// Marks the databases as paused and returns SHOW DATABASES. It does not wait for their server connections, because the global PAUSE
+    /// waits for all of them at once. The commands are sent in one write, so that all databases begin to queue clients together.
     /// </summary>
     private async Task<IReadOnlyList<PoolerDatabase>> PauseEachAsync(
         WireConnection each, IReadOnlyList<string> databases, CancellationToken cancellationToken)
@@ -229,12 +231,11 @@ internal sealed partial class PgBouncerConsole
         var answers = ReceiveAllAsync(each, databases.Count, reading.Token);
         try
         {
-            // One that has to wait gets no answer of its own when another of the same connection waits too, so what counts is what is
-            // shown.
+            // When several PAUSE commands wait on one connection, not all of them get a response. Rely on SHOW DATABASES instead.
             while (true)
             {
-                // Answered and yet not marked: refused, because a global pause is in force (which the caller finds out), or the database is
-                // gone.
+                // A command that returned without marking its database was refused: either a global pause is in effect, which the caller
+                // detects, or the database no longer exists.
                 var answered = answers.IsCompletedSuccessfully;
                 var shown = await ShowDatabasesAsync(cancellationToken);
                 if (answered || shown.All(database => database.Paused || !databases.Contains(database.Name)))
@@ -271,8 +272,8 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// An administrator's PAUSE is refused for one cause only, a pause in force. So what is proven is the right to pause; the wait is then
-    /// for the server connections, because whoever paused may be waiting still.
+    /// Accepts a refused PAUSE if the user is an administrator, because the only possible cause is then an existing pause. Waits for the
+    /// server connections to be released, because the earlier PAUSE may still be waiting for them.
     /// </summary>
     private async Task AcceptIfPausedAsync(ServerErrorException refusal, CancellationToken cancellationToken)
     {
@@ -281,8 +282,8 @@ internal sealed partial class PgBouncerConsole
             throw refusal;
         }
 
-        await ProveAdministratorAsync(cancellationToken);
-        while (await AskAsync("SHOW POOLS", static (pools, _) => HasServersInUse(pools), cancellationToken))
+        await VerifyAdminAsync(cancellationToken);
+        while (await QueryAndReadAsync("SHOW POOLS", static (pools, _) => HasServersInUse(pools), cancellationToken))
         {
             await Task.Delay(PollInterval, _time, cancellationToken);
         }
@@ -303,14 +304,15 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// SQLSTATE 08P01 also means "admin access needed". Setting a setting to what it is changes nothing and needs the same right.
+    /// Verifies admin privileges, because SQLSTATE 08P01 can also mean "admin access needed". Setting a parameter to its current value
+    /// needs the same privileges and changes nothing.
     /// </summary>
-    private async Task ProveAdministratorAsync(CancellationToken cancellationToken) =>
+    private async Task VerifyAdminAsync(CancellationToken cancellationToken) =>
         await UseAsync(
             "SET",
             async (connection, token) =>
             {
-                if (!_keptIsAdmin)
+                if (!_isAdminVerified)
                 {
                     var config = await connection.QueryAsync("SHOW CONFIG", token);
                     config.ThrowIfError();
@@ -318,42 +320,42 @@ internal sealed partial class PgBouncerConsole
                     var answer = await connection.QueryAsync(
                         string.Create(CultureInfo.InvariantCulture, $"SET verbose = '{value}'"), token);
                     answer.ThrowIfError();
-                    _keptIsAdmin = true;
+                    _isAdminVerified = true;
                 }
 
                 return true;
             },
             cancellationToken);
 
-    private async Task<bool> TryLiftAsync()
+    private async Task<bool> TryResumeAsync()
     {
-        using var budget = new CancellationTokenSource(LiftBudget, _time);
+        using var deadline = new CancellationTokenSource(ResumeTimeout, _time);
         while (true)
         {
             try
             {
-                await LiftAsync(ofOthers: false, budget.Token);
+                await SendResumeAsync(includeForeign: false, deadline.Token);
                 return true;
             }
             catch (Exception exception) when (exception is PgClusterException or OperationCanceledException)
             {
-                if (budget.IsCancellationRequested)
+                if (deadline.IsCancellationRequested)
                 {
                     return false;
                 }
             }
 
-            await Task.Delay(LiftRetry, _time, CancellationToken.None);
+            await Task.Delay(ResumeRetryDelay, _time, CancellationToken.None);
         }
     }
 
     /// <summary>
-    /// RESUME and not a cancel request: a cancel lifts the global pause only, and answers nothing. Databases first and the global pause
-    /// last, so that all clients go on together.
+    /// Lifts the pause with RESUME. A cancel request would lift only the global pause and gives no response. The global pause is lifted
+    /// after the databases, so that all clients continue together.
     /// </summary>
-    private async Task LiftAsync(bool ofOthers, CancellationToken cancellationToken)
+    private async Task SendResumeAsync(bool includeForeign, CancellationToken cancellationToken)
     {
-        if (!ofOthers && !await IsOursAsync(cancellationToken))
+        if (!includeForeign && !await IsOursAsync(cancellationToken))
         {
             Forget();
             return;
@@ -369,16 +371,16 @@ internal sealed partial class PgBouncerConsole
                     connection.QueryAllAsync([.. paused.Select(name => ConsoleCommands.On("RESUME", name)), "RESUME"], token),
                 cancellationToken);
             refusal = answers[^1].Error;
-            var left = await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
+            var left = await QueryAndReadAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
             if (!left.Any(database => database.Paused))
             {
                 break;
             }
 
-            // Refused for want of rights; or somebody pauses while we resume, and the last word is not spoken.
+            // Either the user lacks privileges, or another client paused a database in the meantime and the loop must repeat.
             if (answers.FirstOrDefault(answer => answer.Error is not null)?.Error is { } error)
             {
-                await ProveAsync(error);
+                await ThrowUnlessHarmlessAsync(error);
             }
 
             await Task.Delay(PollInterval, _time, cancellationToken);
@@ -386,7 +388,7 @@ internal sealed partial class PgBouncerConsole
 
         if (refusal is not null)
         {
-            await ProveAsync(refusal);
+            await ThrowUnlessHarmlessAsync(refusal);
             if (await UseAsync("SHOW STATE", ConsoleState.IsPausedAsync, cancellationToken))
             {
                 throw Unreachable("RESUME", refusal, "");
@@ -404,20 +406,20 @@ internal sealed partial class PgBouncerConsole
             }
         }
 
-        async Task ProveAsync(ServerErrorException error)
+        async Task ThrowUnlessHarmlessAsync(ServerErrorException error)
         {
             if (error.SqlState != ConsoleCommands.Refused)
             {
                 throw Unreachable("RESUME", error, "");
             }
 
-            await ProveAdministratorAsync(cancellationToken);
+            await VerifyAdminAsync(cancellationToken);
         }
     }
 
     /// <summary>
-    /// Whether what is paused may be our doing, or a predecessor's: both pause each database too. A pause of everything alone is somebody
-    /// else's.
+    /// Returns whether this process or its predecessor may have paused PgBouncer. Both pause each database as well, so a global pause alone
+    /// comes from another client.
     /// </summary>
     private async Task<bool> IsOursAsync(CancellationToken cancellationToken)
     {
@@ -431,8 +433,8 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// What may be under a pause of its own. A database made on demand vanishes from SHOW DATABASES when it is idle, its pause with it, and
-    /// comes back paused with its next client: so those with a pool and those we paused ourselves are resumed too, shown or not.
+    /// Finds the databases that may be paused individually. A database created on demand disappears from SHOW DATABASES when it is idle,
+    /// and reappears paused with its next client. The result therefore includes unlisted databases that have a pool or that we paused.
     /// </summary>
     private async Task<HashSet<string>> FindPausedAsync(WireConnection connection, CancellationToken cancellationToken)
     {
@@ -458,17 +460,17 @@ internal sealed partial class PgBouncerConsole
     }
 
     private PgClusterException PauseTimeout(string cause, Exception inner) =>
-        new(Reason.PauseTimeout, $"PgBouncer at {_address} did not reach the paused state in time: {cause}.", inner)
+        new(Reason.PauseTimeout, $"could not pause PgBouncer at {_address} in time: {cause}", inner)
         {
             Target = _address.ToString()
         };
 
-    /// <summary>One connection to mark databases on, and one to wait on.</summary>
+    /// <summary>One connection for the PAUSE of each database, and one that waits for the global PAUSE.</summary>
     private sealed record PauseConnections(WireConnection Each, WireConnection Global) : IAsyncDisposable
     {
         public bool AreOpen => Each.IsOpen && Global.IsOpen;
 
-        /// <summary>Asks something on both.</summary>
+        /// <summary>Tests both connections with a query.</summary>
         public async Task TryAsync(CancellationToken cancellationToken)
         {
             foreach (var connection in new[] { Each, Global })

@@ -5,11 +5,11 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// The admin console of a PgBouncer (1.18 or later) over one kept connection, opened on first use and again when it broke.
-/// A pause has two connections of its own, so that everything else can be asked, and the pause lifted, while it waits;
-/// <see cref="PreparePauseAsync"/> opens them in advance, for a pause that clients fail without.
+/// A client for the admin console of PgBouncer 1.18 or later. It keeps one connection, which it opens on first use and reopens after a
+/// failure. A pause uses two more connections, so that other commands, including RESUME, can run while it waits. <see
+/// cref="PreparePauseAsync"/> opens them in advance, for cases in which clients get errors until the pause takes effect.
 /// <para>
-/// A token that ends during any other call than a pause throws <see cref="OperationCanceledException"/>.
+/// Canceling any call other than a pause throws <see cref="OperationCanceledException"/>.
 /// </para>
 /// </summary>
 internal sealed partial class PgBouncerConsole : IPoolerConsole
@@ -20,15 +20,15 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
     private readonly TimeProvider _time;
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly Lock _sync = new();
-    private WireConnection? _kept;
-    private bool _keptIsAdmin;
+    private WireConnection? _connection;
+    private bool _isAdminVerified;
     private bool _disposed;
 
-    /// <summary>Makes a console; nothing is connected yet.</summary>
-    /// <param name="address">Where the PgBouncer listens: host and port, or directory of its socket and port.</param>
-    /// <param name="user">A user of its admin_users.</param>
-    /// <param name="password">Returns the user's password for each login; it may be empty. Never in any message.</param>
-    /// <param name="timeProvider">Clock of waits and budgets.</param>
+    /// <summary>Creates the client without connecting.</summary>
+    /// <param name="address">The host or socket directory of PgBouncer, and its port.</param>
+    /// <param name="user">A user listed in admin_users.</param>
+    /// <param name="password">Returns the password, which may be empty, for each login. It never appears in a message.</param>
+    /// <param name="timeProvider">The clock for waits and timeouts.</param>
     public PgBouncerConsole(PgBouncerAddress address, string user, Func<string> password, TimeProvider timeProvider)
     {
         ArgumentException.ThrowIfNullOrEmpty(user);
@@ -44,7 +44,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         static async (console, token) =>
         {
             var answer = await console.QueryAsync("RELOAD", token);
-            if (answer.Error is { SqlState: ConsoleCommands.ReadInPart } part)
+            if (answer.Error is { SqlState: ConsoleCommands.ConfigFileError } part)
             {
                 return part.Message;
             }
@@ -55,15 +55,15 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         cancellationToken);
 
     public async Task<IReadOnlyList<PoolerDatabase>> ShowDatabasesAsync(CancellationToken cancellationToken) =>
-        await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
+        await QueryAndReadAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
 
     public async Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) =>
-        await AskAsync(
+        await QueryAndReadAsync(
             "SHOW CONFIG", static (result, connection) => new PoolerSetup(connection.Version, ConsoleRows.Settings(result)),
             cancellationToken);
 
     public async Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
-        await AskAsync("SHOW SERVERS", static (result, _) => ConsoleRows.Servers(result), cancellationToken);
+        await QueryAndReadAsync("SHOW SERVERS", static (result, _) => ConsoleRows.Servers(result), cancellationToken);
 
     public async Task<IReadOnlyList<PoolerServer>> KillClientsAsync(
         IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => await UseAsync(
@@ -80,7 +80,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
                 var ids = ConsoleRows.ClientIds(clients);
                 var found = servers.Where(server => ids.ContainsKey(server.Client)).ToArray();
 
-                // One that has left by itself meanwhile is refused.
+                // Errors are ignored, because KILL_CLIENT fails for a client that has disconnected in the meantime.
                 await console.QueryAllAsync([.. found.Select(server => "KILL_CLIENT " + ids[server.Client])], token);
                 return [.. servers.Except(found)];
             },
@@ -109,7 +109,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         }
         catch
         {
-            await TryLiftAsync();
+            await TryResumeAsync();
             throw;
         }
 
@@ -119,7 +119,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         }
     }
 
-    /// <summary>Closes the connections. A pause stays: see <see cref="ResumeAsync"/>.</summary>
+    /// <summary>Closes the connections. Does not lift a pause: see <see cref="ResumeAsync"/>.</summary>
     public async ValueTask DisposeAsync()
     {
         await _minute.DisposeAsync();
@@ -128,7 +128,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         {
             _disposed = true;
             await DropAsync();
-            if (Interlocked.Exchange(ref _ready, null) is { } ready)
+            if (Interlocked.Exchange(ref _prepared, null) is { } ready)
             {
                 await ready.DisposeAsync();
             }
@@ -139,7 +139,8 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         }
     }
 
-    private async Task<T> AskAsync<T>(string command, Func<QueryResult, WireConnection, T> read, CancellationToken cancellationToken) =>
+    private async Task<T> QueryAndReadAsync<T>(
+        string command, Func<QueryResult, WireConnection, T> read, CancellationToken cancellationToken) =>
         await UseAsync(
             command,
             async (connection, token) =>
@@ -151,7 +152,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
             cancellationToken);
 
     /// <summary>
-    /// Runs on the kept connection. Everything asked there may be asked twice, so one that has died since its last use costs one retry.
+    /// Runs commands on the persistent connection, and retries once if it has broken since its last use. All such commands are idempotent.
     /// </summary>
     private async Task<T> UseAsync<T>(
         string command, Func<WireConnection, CancellationToken, Task<T>> use, CancellationToken cancellationToken)
@@ -161,17 +162,17 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         {
             while (true)
             {
-                var reused = _kept is { IsBroken: false };
+                var reused = _connection is { IsBroken: false };
                 try
                 {
                     ObjectDisposedException.ThrowIf(_disposed, this);
                     if (!reused)
                     {
                         await DropAsync();
-                        _kept = await OpenAsync(cancellationToken);
+                        _connection = await OpenAsync(cancellationToken);
                     }
 
-                    return await use(_kept!, cancellationToken);
+                    return await use(_connection!, cancellationToken);
                 }
                 catch (IOException) when (reused)
                 {
@@ -185,7 +186,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         }
         finally
         {
-            if (IsToLetGo)
+            if (IsInDisconnectWindow)
             {
                 await DropAsync();
             }
@@ -196,11 +197,11 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
 
     private async Task DropAsync()
     {
-        _keptIsAdmin = false;
-        if (_kept is { } connection)
+        _isAdminVerified = false;
+        if (_connection is { } connection)
         {
-            _kept = null;
-            _wasLetGo |= connection.IsOpen;
+            _connection = null;
+            _wasClosedByUs |= connection.IsOpen;
             await connection.DisposeAsync();
         }
     }
@@ -209,6 +210,6 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         exception is PgClusterException { Reason: Reason.PoolerUnreachable or Reason.InvalidConfiguration } known && suffix.Length == 0
             ? known
             : new PgClusterException(
-                Reason.PoolerUnreachable, $"PgBouncer at {_address} did not do {command}: {exception.Message}{suffix}.", exception)
+                Reason.PoolerUnreachable, $"could not run {command} on PgBouncer at {_address}: {exception.Message}{suffix}", exception)
             { Target = _address.ToString() };
 }

@@ -1,14 +1,13 @@
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// A configuration as PgBouncer reads it, with what it includes: its settings in order, and the first thing in it that PgBouncer would stop
-/// at.
+/// A PgBouncer configuration parsed as PgBouncer parses it, with its included files: the settings in order, and the first syntax error.
 /// </summary>
 internal sealed class PgBouncerFile
 {
     public const string Include = "%include";
 
-    private const int MostIncludes = 10;
+    private const int MaxIncludeDepth = 10;
 
     private readonly List<PgBouncerEntry> _entries = [];
     private string _section = "";
@@ -17,16 +16,16 @@ internal sealed class PgBouncerFile
     {
     }
 
-    /// <summary>Its settings. Those behind a mistake are among them.</summary>
+    /// <summary>The settings, including those after an error.</summary>
     public IReadOnlyList<PgBouncerEntry> Entries => _entries;
 
-    /// <summary>The first mistake, with file and line; null when there is none.</summary>
+    /// <summary>The first error, with file and line; null when there is none.</summary>
     public string? Mistake { get; private set; }
 
-    /// <summary>False when it includes a file that cannot be read from here, though PgBouncer may.</summary>
+    /// <summary>False when an included file cannot be read by this process, although PgBouncer may be able to read it.</summary>
     public bool IsComplete { get; private set; } = true;
 
-    /// <summary>Reads a text that stands, or is to stand, in a file.</summary>
+    /// <summary>Parses the current or future content of a file.</summary>
     public static PgBouncerFile Read(string text, string file)
     {
         var read = new PgBouncerFile();
@@ -62,13 +61,13 @@ internal sealed class PgBouncerFile
 
     private void AddIncluded(string path, string file, int line, int depth)
     {
-        if (depth == MostIncludes)
+        if (depth == MaxIncludeDepth)
         {
-            Mistake ??= $"{file}, line {line}: too many files that include each other";
+            Mistake ??= $"{file}, line {line}: %include is nested too deeply";
             return;
         }
 
-        // PgBouncer takes it from the directory that it runs in, which is not known here.
+        // PgBouncer resolves a relative path against its working directory, which is unknown here.
         if (!Path.IsPathRooted(path))
         {
             IsComplete = false;
@@ -81,7 +80,7 @@ internal sealed class PgBouncerFile
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
-            Mistake ??= $"{file}, line {line}: {path}, which it includes, is not there";
+            Mistake ??= $"{file}, line {line}: the included file {path} does not exist";
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -91,38 +90,38 @@ internal sealed class PgBouncerFile
 
     private void AddEntry(string text, string file, int line)
     {
-        // A name that has other characters than these is quoted.
+        // A name with any other character must be quoted.
         var end = text[0] is '\'' or '"'
             ? text.IndexOf(text[0], 1) + 1
             : text.TakeWhile(c => char.IsAsciiLetterOrDigit(c) || "_.-*".Contains(c, StringComparison.Ordinal)).Count();
         var value = text[end..].TrimStart();
         if (end == 0 || !value.StartsWith('='))
         {
-            Mistake ??= $"{file}, line {line}: neither a setting nor a section nor a comment";
+            Mistake ??= $"{file}, line {line}: syntax error; expected a setting, a section or a comment";
             return;
         }
 
         if (_section.Length == 0)
         {
-            Mistake ??= $"{file}, line {line}: a setting before the first section";
+            Mistake ??= $"{file}, line {line}: a setting appears before the first section";
         }
 
         _entries.Add(new PgBouncerEntry(_section, text[..end].Trim('\'', '"'), value[1..].Trim(), file, line));
     }
 }
 
-/// <summary>A setting of a PgBouncer's configuration.</summary>
+/// <summary>One setting of a PgBouncer configuration.</summary>
 /// <param name="Section">databases, pgbouncer, users or peers.</param>
 /// <param name="Name">The setting's or the database's name.</param>
-/// <param name="Value">Its value; of a database the connection string.</param>
-/// <param name="File">Where it stands.</param>
-/// <param name="Line">Its line there.</param>
+/// <param name="Value">The value; for a database, its connection string.</param>
+/// <param name="File">The file that contains the setting.</param>
+/// <param name="Line">The line number in that file.</param>
 internal sealed record PgBouncerEntry(string Section, string Name, string Value, string File, int Line)
 {
-    /// <summary>file, line n.</summary>
+    /// <summary>The location, as "file, line n".</summary>
     public string Place => $"{File}, line {Line}";
 
-    /// <summary>The pairs of a connection string, which only blanks separate; null when it cannot be read.</summary>
+    /// <summary>Parses a connection string, whose pairs only spaces can separate. Returns null if it is malformed.</summary>
     public IReadOnlyList<KeyValuePair<string, string>>? Parameters()
     {
         var pairs = new List<KeyValuePair<string, string>>();
@@ -151,11 +150,11 @@ internal sealed record PgBouncerEntry(string Section, string Name, string Value,
 
     private static (string Value, int Length) Word(ReadOnlySpan<char> text)
     {
-        var end = text.IndexOf(' ') is >= 0 and var blank ? blank : text.Length;
+        var end = text.IndexOf(' ') is >= 0 and var space ? space : text.Length;
         return (text[..end].ToString(), end);
     }
 
-    /// <summary>Up to the quote that is not doubled; empty when there is none.</summary>
+    /// <summary>Reads up to the first quote that is not doubled. Returns an empty value if there is none.</summary>
     private static (string Value, int Length) Quoted(ReadOnlySpan<char> text)
     {
         for (var i = 1; i < text.Length; i++)

@@ -4,14 +4,14 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>What in a configuration keeps PgBouncer from reading it, or from leading its clients to the primary.</summary>
+/// <summary>Finds errors that would make PgBouncer reject a configuration or send clients to a server other than the primary.</summary>
 internal static class PgBouncerFileCheck
 {
     private const int DefaultPort = 5432;
 
     private static readonly string[] Sections = ["databases", "pgbouncer", "users", "peers"];
 
-    // Of all versions before this one; a later one may have more.
+    // DatabaseParameters is complete for minor versions below this one. Later versions may add parameters.
     private const int UnknownMinor = 27;
 
     private static readonly string[] DatabaseParameters =
@@ -22,20 +22,20 @@ internal static class PgBouncerFileCheck
         "server_lifetime", "query_wait_timeout", "load_balance_hosts",
     ];
 
-    /// <summary>The first mistake, with file and line; null when there is none.</summary>
-    /// <param name="file">The configuration with the primary's address in it.</param>
-    /// <param name="primary">That address.</param>
-    /// <param name="running">The PgBouncer that is to read it; null when unknown.</param>
+    /// <summary>Returns the first error, with file and line; null when there is none.</summary>
+    /// <param name="file">The configuration, rendered with the primary's address.</param>
+    /// <param name="primary">The primary's address.</param>
+    /// <param name="running">The PgBouncer that will read the configuration; null when unknown.</param>
     public static string? MistakeIn(PgBouncerFile file, PrimaryAddress primary, PoolerSetup? running) =>
         file.Mistake ?? file.Entries.Select(entry => MistakeIn(entry, primary, running)).FirstOrDefault(mistake => mistake is not null);
 
     private static string? MistakeIn(PgBouncerEntry entry, PrimaryAddress primary, PoolerSetup? running) => entry switch
     {
         _ when entry.Value.Contains("{{", StringComparison.Ordinal) =>
-            $"{entry.Place}: variables are filled in in the template alone, not in what it includes: move {entry.Name} there",
+            $"{entry.Place}: variables are not substituted in included files; move {entry.Name} to the template",
         _ when !Sections.Contains(entry.Section) => $"{entry.Place}: PgBouncer has no section [{entry.Section}]",
         { Section: "pgbouncer" } when running is not null && !running.Settings.ContainsKey(entry.Name) =>
-            $"{entry.Place}: PgBouncer {running.Version} does not know {entry.Name}",
+            $"{entry.Place}: PgBouncer {running.Version} has no setting {entry.Name}",
         { Section: "databases" } => MistakeInDatabase(entry, primary, running),
         _ => null,
     };
@@ -44,19 +44,18 @@ internal static class PgBouncerFileCheck
     {
         if (entry.Parameters() is not { } parameters)
         {
-            return $"{entry.Place}: what database {entry.Name} has is no list of name=value";
+            return $"{entry.Place}: the connection string of database {entry.Name} is not a list of name=value pairs";
         }
 
         if (parameters.FirstOrDefault(p => p.Value.Contains('\t', StringComparison.Ordinal)) is { Key: not null } tab)
         {
-            return $"{entry.Place}: there is a TAB in {tab.Key} of database {entry.Name}, and PgBouncer separates parameters "
-                + $"at blanks only";
+            return $"{entry.Place}: {tab.Key} of database {entry.Name} contains a TAB; PgBouncer accepts only spaces between parameters";
         }
 
         if (running?.IsAtLeast(1, UnknownMinor) == false
             && parameters.FirstOrDefault(p => !DatabaseParameters.Contains(p.Key)) is { Key: { } unknown })
         {
-            return $"{entry.Place}: PgBouncer does not know {unknown} of database {entry.Name}";
+            return $"{entry.Place}: database {entry.Name} has the unknown parameter {unknown}";
         }
 
         var host = parameters.LastOrDefault(p => p.Key == "host").Value ?? "a Unix socket";
@@ -65,7 +64,7 @@ internal static class PgBouncerFileCheck
             : DefaultPort;
         return port == primary.Port && string.Equals(host, primary.Host, StringComparison.OrdinalIgnoreCase) ? null : string.Create(
             CultureInfo.InvariantCulture,
-            $"{entry.Place}: database {entry.Name} would lead to {host}, port {port}, when {primary.ToHostAndPort()} is the primary: "
-                + $"write host={{{{.Host}}}} port={{{{.Port}}}}, and give one that is to lead elsewhere a PgBouncer of its own");
+            $"{entry.Place}: database {entry.Name} would point to {host}, port {port}, when the primary is {primary.ToHostAndPort()}; "
+                + $"write host={{{{.Host}}}} port={{{{.Port}}}}, or move this database to a separate PgBouncer");
     }
 }

@@ -5,8 +5,9 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <content>
-/// The restart of a PgBouncer that has no -R: it leaves new clients to the other processes on its port, ends when its own have left, and is
-/// started again. PgBouncer cannot call that off, so it goes on when the caller has stopped waiting.
+/// The rolling restart, for PgBouncer versions without -R. The process leaves new clients to the other processes on its port, exits when
+/// its own clients have disconnected, and is started again. PgBouncer cannot cancel this, so the restart continues after the caller has
+/// stopped waiting.
 /// </content>
 internal sealed partial class PgBouncerRestart
 {
@@ -15,7 +16,8 @@ internal sealed partial class PgBouncerRestart
     private Rolling? _rolling;
 
     /// <summary>
-    /// Stops the process from taking clients, unless that was done already. No pause may meet it, and no other call of this.
+    /// Makes the process stop accepting clients, unless a restart is already in progress. Must not run concurrently with a pause or with
+    /// another call of this method.
     /// </summary>
     /// <exception cref="PgClusterException">As <see cref="PlanAsync"/>.</exception>
     public async Task<Rolling> BeginRollingAsync()
@@ -25,20 +27,21 @@ internal sealed partial class PgBouncerRestart
             return _rolling;
         }
 
-        using var budget = new CancellationTokenSource(AnswerBudget, time);
-        var console = await OpenAsync(budget.Token);
+        using var deadline = new CancellationTokenSource(ResponseTimeout, time);
+        var console = await OpenAsync(deadline.Token);
         try
         {
-            var (before, old) = await FindRollingAsync(console, budget.Token);
-            var process = ProcessIdentity.Find(old.Pid) ?? throw new IOException("it has ended");
+            var (before, old) = await FindRollingAsync(console, deadline.Token);
+            var process = ProcessIdentity.Find(old.Pid) ?? throw new IOException("the process has exited");
 
-            // A file that the new process would not start with is found while the old one can still go on.
-            if ((await console.QueryAsync("RELOAD", budget.Token)).Error is { } error)
+            // RELOAD detects an invalid configuration while the old process can still keep running.
+            if ((await console.QueryAsync("RELOAD", deadline.Token)).Error is { } error)
             {
-                throw PoolerRestartRule.Refusal(pooler, $"it cannot read its configuration ({error.Message}): correct what its log names");
+                throw PoolerRestartRule.Refusal(
+                    pooler, $"its configuration is invalid ({error.Message}); correct the error shown in the PgBouncer log");
             }
 
-            (await console.QueryAsync("SHUTDOWN WAIT_FOR_CLIENTS", budget.Token)).ThrowIfError();
+            (await console.QueryAsync("SHUTDOWN WAIT_FOR_CLIENTS", deadline.Token)).ThrowIfError();
             var drop = new TaskCompletionSource();
             return _rolling = new Rolling(DescribeRolling(before, old), RollAsync(console, before, old, process, drop.Task), drop);
         }
@@ -50,48 +53,50 @@ internal sealed partial class PgBouncerRestart
     }
 
     /// <summary>Waits for the new process.</summary>
-    /// <param name="rolling">What was begun.</param>
-    /// <param name="patience">How long clients have to leave.</param>
-    /// <param name="mayDrop">Whether those that stay longer are dropped, each after its transaction.</param>
-    /// <param name="cancellationToken">Ends the wait, not the restart.</param>
+    /// <param name="rolling">The restart in progress.</param>
+    /// <param name="timeout">How long to wait for clients to disconnect.</param>
+    /// <param name="mayDrop">Whether to disconnect the remaining clients, each after its current transaction.</param>
+    /// <param name="cancellationToken">Cancels the wait, but not the restart.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StepTimeout"/>: clients are still there; <see cref="Reason.NeedsOperator"/>: the new process does not answer.
+    /// <see cref="Reason.StepTimeout"/>: clients are still connected. <see cref="Reason.NeedsOperator"/>: the new process does not respond.
     /// </exception>
-    public async Task<PoolerRestart> WaitAsync(Rolling rolling, TimeSpan patience, bool mayDrop, CancellationToken cancellationToken)
+    public async Task<PoolerRestart> WaitAsync(Rolling rolling, TimeSpan timeout, bool mayDrop, CancellationToken cancellationToken)
     {
         try
         {
-            return await rolling.Done.WaitAsync(patience, time, cancellationToken);
+            return await rolling.Done.WaitAsync(timeout, time, cancellationToken);
         }
         catch (TimeoutException) when (mayDrop)
         {
             rolling.Drop.TrySetResult();
-            return await WaitAsync(rolling, AnswerBudget, mayDrop: false, cancellationToken);
+            return await WaitAsync(rolling, ResponseTimeout, mayDrop: false, cancellationToken);
         }
         catch (TimeoutException)
         {
             var remedy = rolling.Drop.Task.IsCompleted
-                ? "End their transactions and sessions"
-                : "Let the applications connect anew, or repeat this with -Force, which drops each after its transaction";
+                ? "terminate their transactions and sessions"
+                : "make the applications reconnect, or repeat the command with -Force to disconnect each client after its transaction";
             throw new PgClusterException(
                 Reason.StepTimeout,
-                $"PgBouncer of {pooler} takes no new clients, and is started again when its last ones have left. {remedy}.")
+                $"pooler {pooler} no longer accepts new clients, and will restart when its remaining clients have disconnected; {remedy}")
                 {
                     Target = pooler
                 };
         }
     }
 
-    private PoolerRestart DescribeRolling(PoolerSnapshot look, PoolerProcess process) =>
-        Describe(look, process) with { Rolling = true, Dropped = 0, LosePrepared = 0 };
+    private PoolerRestart DescribeRolling(PoolerSnapshot snapshot, PoolerProcess process) =>
+        Describe(snapshot, process) with { Rolling = true, Dropped = 0, LosePrepared = 0 };
 
-    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindRollingAsync(
+    private async Task<(PoolerSnapshot Snapshot, PoolerProcess Process)> FindRollingAsync(
         WireConnection console, CancellationToken cancellationToken)
     {
-        var (look, process) = await FindAsync(console, mayDrop: true, cancellationToken);
+        var (snapshot, process) = await FindAsync(console, mayDrop: true, cancellationToken);
         var isShared = address.IsSocket
-            && SocketOwners.SharesPort(process.Pid, int.Parse(look.Setting("listen_port"), CultureInfo.InvariantCulture));
-        return PoolerRestartRule.ObjectionToRolling(pooler, look.Version, isShared) is { } objection ? throw objection : (look, process);
+            && SocketOwners.SharesPort(process.Pid, int.Parse(snapshot.Setting("listen_port"), CultureInfo.InvariantCulture));
+        return PoolerRestartRule.ObjectionToRolling(pooler, snapshot.Version, isShared) is { } objection
+            ? throw objection
+            : (snapshot, process);
     }
 
     private async Task<PoolerRestart> RollAsync(
@@ -100,15 +105,18 @@ internal sealed partial class PgBouncerRestart
         await using var disposal = console;
         var mark = Guid.NewGuid().ToString("n");
         var successor = Successor(old, mark) with { Arguments = PgBouncerArguments.WithoutTakeover(old.Arguments) };
-        var said = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
+        var output = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
         var dropped = await DrainAsync(console, drop);
         await process.WaitForExitAsync(time, CancellationToken.None);
         var began = time.GetTimestamp();
-        using var child = await DetachedProcess.StartAsync(successor, said.Output, CancellationToken.None);
-        return await ReportAsync(DescribeRolling(before, old) with { Dropped = dropped }, before, mark, said, began);
+        using var child = await DetachedProcess.StartAsync(successor, output.Output, CancellationToken.None);
+        return await ReportAsync(DescribeRolling(before, old) with { Dropped = dropped }, before, mark, output, began);
     }
 
-    /// <summary>Tells the process to end, for which it would wait for its consoles too. Returns how many clients that drops.</summary>
+    /// <summary>
+    /// Waits for the clients, then tells the process to exit, because it would otherwise also wait for console connections. Returns the
+    /// number of clients that this disconnects.
+    /// </summary>
     private async Task<int> DrainAsync(WireConnection console, Task drop)
     {
         var clients = 0;
@@ -123,15 +131,15 @@ internal sealed partial class PgBouncerRestart
         }
         catch (Exception e) when (e is IOException or ServerErrorException)
         {
-            // It has ended, or will by itself.
+            // The process has exited, or will exit without the command.
         }
 
         return clients;
     }
 
-    /// <summary>A rolling restart that has begun.</summary>
-    /// <param name="Plan">What it found.</param>
-    /// <param name="Done">Ends when the new process answers.</param>
-    /// <param name="Drop">Ends the wait for clients.</param>
+    /// <summary>A rolling restart in progress.</summary>
+    /// <param name="Plan">The state before the restart.</param>
+    /// <param name="Done">Completes when the new process responds.</param>
+    /// <param name="Drop">Complete it to stop waiting for clients.</param>
     public sealed record Rolling(PoolerRestart Plan, Task<PoolerRestart> Done, TaskCompletionSource Drop);
 }

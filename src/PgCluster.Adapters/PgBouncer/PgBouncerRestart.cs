@@ -8,39 +8,39 @@ using OsProcess = System.Diagnostics.Process;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// Restarts a PgBouncer of this host under its clients, by its own option -R: the new process asks the old one to stand still (SUSPEND),
-/// gets its sockets (SHOW FDS), ends it (SHUTDOWN) and goes on. What is started is what runs, read from the host: nobody can ask for
-/// another program.
+/// Restarts a PgBouncer on this host without disconnecting its clients, using the -R option. The new process suspends the old one
+/// (SUSPEND), receives its sockets (SHOW FDS) and stops it (SHUTDOWN). The command line is read from the running process, so a caller
+/// cannot choose the program to start.
 /// <para>
-/// PgBouncer leaves its clients standing when the new process dies in between, and after suspend_timeout drops those it still waits for. So
-/// a connection to the old process is kept all the way, and until the old one has ended everything can be taken back: the new one is ended,
-/// and the old one let go on, before PgBouncer drops anybody.
+/// If the new process dies midway, PgBouncer leaves its clients suspended, and after suspend_timeout it drops the clients that it is still
+/// waiting for. This class therefore keeps a connection to the old process. Until the old process exits, the restart can be rolled back
+/// before any client is dropped: the old process is resumed and the new one is killed.
 /// </para>
 /// </summary>
-/// <param name="address">Its console.</param>
-/// <param name="user">A user of its admin_users.</param>
-/// <param name="password">Returns the user's password for each login; it may be empty.</param>
-/// <param name="time">Clock of waits and budgets.</param>
+/// <param name="address">The address of the admin console.</param>
+/// <param name="user">A user listed in admin_users.</param>
+/// <param name="password">Returns the password, which may be empty, for each login.</param>
+/// <param name="time">The clock for waits and timeouts.</param>
 internal sealed partial class PgBouncerRestart(
     string cluster, string pooler, PgBouncerAddress address, string user, Func<string> password, TimeProvider time)
 {
-    /// <summary>Marks the new process, in its environment.</summary>
+    /// <summary>The environment variable that identifies the new process.</summary>
     internal const string Marker = "PGCLUSTER_SUCCESSOR";
 
-    private static readonly TimeSpan AnswerBudget = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan QuietBudget = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan SwitchBudget = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Settling = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan QuietTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan TransferTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan SettleDelay = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(2);
 
-    // Of the service manager of the old process, which the new one has none of; with the first of them PgBouncer refuses -R.
+    // Set by the old process's service manager, which does not manage the new process. With LISTEN_FDS set, PgBouncer refuses -R.
     private static readonly string[] NotInherited =
         ["LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "INVOCATION_ID"];
 
-    /// <summary>What would be restarted, and what would become of its clients. Changes nothing.</summary>
-    /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
+    /// <summary>Reports which process would be restarted and how its clients would be affected. Changes nothing.</summary>
+    /// <param name="mayDrop">Whether to allow dropping clients whose connections cannot be transferred.</param>
     /// <exception cref="PgClusterException">
-    /// It cannot be restarted like that: <see cref="Reason.PreflightFailed"/>, <see cref="Reason.AccessDenied"/>,
+    /// The restart is not possible: <see cref="Reason.PreflightFailed"/>, <see cref="Reason.AccessDenied"/>,
     /// <see cref="Reason.MissingProgram"/>, <see cref="Reason.NotSupportedHere"/>; <see cref="Reason.PoolerUnreachable"/>.
     /// </exception>
     public async Task<PoolerRestart> PlanAsync(bool mayDrop, CancellationToken cancellationToken)
@@ -52,23 +52,23 @@ internal sealed partial class PgBouncerRestart(
 
         await using var console = await OpenAsync(cancellationToken);
         var takesOver = await HasTakeoverAsync(console, cancellationToken);
-        var (look, process) = await (takesOver
+        var (snapshot, process) = await (takesOver
             ? FindAsync(console, mayDrop, cancellationToken)
             : FindRollingAsync(console, cancellationToken));
-        return takesOver ? Describe(look, process) : DescribeRolling(look, process);
+        return takesOver ? Describe(snapshot, process) : DescribeRolling(snapshot, process);
     }
 
-    /// <summary>Waits until nobody waits for a connection to a server, at most a few seconds: who does would be dropped.</summary>
+    /// <summary>Waits up to a few seconds until no client is waiting for a server connection, because -R drops such clients.</summary>
     /// <exception cref="PgClusterException">
-    /// As <see cref="PlanAsync"/>; also <see cref="Reason.PreflightFailed"/> when somebody always waits.
+    /// As <see cref="PlanAsync"/>; also <see cref="Reason.PreflightFailed"/> when clients are waiting the whole time.
     /// </exception>
     public async Task WaitUntilCalmAsync(bool mayDrop, CancellationToken cancellationToken)
     {
         await using var console = await OpenAsync(cancellationToken);
         var began = time.GetTimestamp();
-        while ((await FindAsync(console, mayDrop, cancellationToken)).Look is { Waiting: > 0 } busy)
+        while ((await FindAsync(console, mayDrop, cancellationToken)).Snapshot is { Waiting: > 0 } busy)
         {
-            if (time.GetElapsedTime(began) > QuietBudget)
+            if (time.GetElapsedTime(began) > QuietTimeout)
             {
                 throw PoolerRestartRule.Busy(pooler, busy);
             }
@@ -77,37 +77,37 @@ internal sealed partial class PgBouncerRestart(
         }
     }
 
-    /// <summary>Restarts it. Ends within half a minute, one way or the other.</summary>
-    /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
+    /// <summary>Restarts PgBouncer. Succeeds or fails within 30 seconds.</summary>
+    /// <param name="mayDrop">Whether to allow dropping clients whose connections cannot be transferred.</param>
     /// <exception cref="PgClusterException">
-    /// As <see cref="PlanAsync"/>; <see cref="Reason.RolledBack"/>: the new process did not come to it, and the old one goes on;
-    /// <see cref="Reason.NeedsOperator"/>: the old one has ended, and the new one does not answer.
+    /// As <see cref="PlanAsync"/>. <see cref="Reason.RolledBack"/>: the new process failed, and the old one keeps running. <see
+    /// cref="Reason.NeedsOperator"/>: the old process has exited, and the new one does not respond.
     /// </exception>
     public async Task<PoolerRestart> RunAsync(bool mayDrop)
     {
-        using var budget = new CancellationTokenSource(AnswerBudget, time);
-        await using var console = await OpenAsync(budget.Token);
-        var (before, old) = await FindAsync(console, mayDrop, budget.Token);
+        using var deadline = new CancellationTokenSource(ResponseTimeout, time);
+        await using var console = await OpenAsync(deadline.Token);
+        var (before, old) = await FindAsync(console, mayDrop, deadline.Token);
         var mark = Guid.NewGuid().ToString("n");
-        var said = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
+        var output = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
         var began = time.GetTimestamp();
-        using var child = await DetachedProcess.StartAsync(Successor(old, mark), said.Output, budget.Token);
-        if (!await IsTakenOverAsync(console, child, mark, before) && !await TakeBackAsync(console, mark))
+        using var child = await DetachedProcess.StartAsync(Successor(old, mark), output.Output, deadline.Token);
+        if (!await IsTakenOverAsync(console, child, mark, before) && !await RollBackAsync(console, mark))
         {
             throw new PgClusterException(Reason.RolledBack, string.Create(
                 CultureInfo.InvariantCulture,
-                $"The new PgBouncer of {pooler}, {old.Program}, did not take over, and the old one (process {old.Pid}) goes on with all "
-                    + $"its clients. The new one said: {said.Read()}")) { Target = pooler };
+                $"the new process of pooler {pooler} ({old.Program}) did not take over the connections; the old process {old.Pid} keeps "
+                    + $"running with all its clients. Output of the new process: {output.Read()}")) { Target = pooler };
         }
 
-        return await ReportAsync(Describe(before, old), before, mark, said, began);
+        return await ReportAsync(Describe(before, old), before, mark, output, began);
     }
 
-    private async Task<PoolerRestart> ReportAsync(PoolerRestart plan, PoolerSnapshot before, string mark, SuccessorLog said, long began)
+    private async Task<PoolerRestart> ReportAsync(PoolerRestart plan, PoolerSnapshot before, string mark, SuccessorLog output, long began)
     {
         try
         {
-            var (after, now) = await MeetAsync(before, mark);
+            var (after, now) = await WaitForSuccessorAsync(before, mark);
             return plan with
             {
                 NewPid = now,
@@ -124,8 +124,8 @@ internal sealed partial class PgBouncerRestart(
                 Reason.NeedsOperator,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"The old PgBouncer of {pooler} (process {plan.OldPid}) has ended, and the new one does not answer at {address}: "
-                        + $"start it by its service. It said: {said.Read()}"),
+                    $"the old process {plan.OldPid} of pooler {pooler} has exited, and the new one is not responding at {address}; "
+                        + $"start the PgBouncer service. Output of the new process: {output.Read()}"),
                 e)
             { Target = pooler };
         }
@@ -137,13 +137,13 @@ internal sealed partial class PgBouncerRestart(
         return before.CountBy(one => one).Sum(one => Math.Min(one.Value, now.GetValueOrDefault(one.Key)));
     }
 
-    /// <summary>Where the new process writes what it says before it has a log of its own: where the old one wrote to.</summary>
-    private static string LogOf(PoolerSnapshot look, PoolerProcess old) => old.ErrorFile is not ("" or "/dev/null") ? old.ErrorFile
-        : PgBouncerArguments.AreOfDaemon(old.Arguments) && LogFileOf(look, old) is { Length: > 0 } own ? own
+    /// <summary>The file for the new process's output until it opens its own log: the file that the old process wrote to.</summary>
+    private static string LogOf(PoolerSnapshot snapshot, PoolerProcess old) => old.ErrorFile is not ("" or "/dev/null") ? old.ErrorFile
+        : PgBouncerArguments.AreOfDaemon(old.Arguments) && LogFileOf(snapshot, old) is { Length: > 0 } own ? own
         : "/dev/null";
 
-    private static string LogFileOf(PoolerSnapshot look, PoolerProcess old) =>
-        look.Setting("logfile") is { Length: > 0 } file ? Path.Combine(ProcessStat.ReadWorkingDirectory(old.Pid) ?? "/", file) : "";
+    private static string LogFileOf(PoolerSnapshot snapshot, PoolerProcess old) =>
+        snapshot.Setting("logfile") is { Length: > 0 } file ? Path.Combine(ProcessStat.ReadWorkingDirectory(old.Pid) ?? "/", file) : "";
 
     private static ProgramCommand Successor(PoolerProcess old, string mark)
     {
@@ -168,14 +168,14 @@ internal sealed partial class PgBouncerRestart(
         };
     }
 
-    /// <summary>The new process: the one that was started, or the one it has become in the background.</summary>
-    private static List<ProcessIdentity> Marked(string mark)
+    /// <summary>Finds the new process: either the one that was started, or its daemonized child.</summary>
+    private static List<ProcessIdentity> FindMarked(string mark)
     {
-        // On its way into the background it may be between two processes: the one that was listed has ended when it is looked at, and the
-        // next one was not there yet.
-        return Look() is { Count: > 0 } found ? found : Look();
+        // Scan twice. While PgBouncer daemonizes, one scan can miss both the parent, which has exited since it was listed, and the child,
+        // which did not exist yet.
+        return Scan() is { Count: > 0 } found ? found : Scan();
 
-        List<ProcessIdentity> Look() =>
+        List<ProcessIdentity> Scan() =>
         [
             .. ProcessStat.AllPids().Where(pid => ProcessStat.HasEnvironment(pid, Marker, mark)).Select(ProcessIdentity.Find)
                 .OfType<ProcessIdentity>()
@@ -187,7 +187,7 @@ internal sealed partial class PgBouncerRestart(
         if (!OperatingSystem.IsLinux())
         {
             throw new PgClusterException(
-                Reason.NotSupportedHere, "PgBouncer hands its connections over on Linux only.") { Target = pooler };
+                Reason.NotSupportedHere, "an online restart of PgBouncer requires Linux") { Target = pooler };
         }
 
         try
@@ -200,42 +200,42 @@ internal sealed partial class PgBouncerRestart(
         }
     }
 
-    /// <summary>The program may have been replaced since the process was started: what is asked is the file.</summary>
+    /// <summary>Returns whether -R is available. Runs the executable, which may have been replaced since the process started.</summary>
     private async Task<bool> HasTakeoverAsync(WireConnection console, CancellationToken cancellationToken)
     {
         var (_, process) = await FindAsync(console, mayDrop: true, cancellationToken);
         try
         {
-            var said = await ProgramRunner.RunCheckedAsync(
-                Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietBudget, time, cancellationToken);
+            var output = await ProgramRunner.RunCheckedAsync(
+                Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietTimeout, time, cancellationToken);
             return PoolerRestartRule.HasTakeover(
                 console.Version,
-                said.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).FirstOrDefault(word => char.IsAsciiDigit(word[0]), ""));
+                output.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).FirstOrDefault(word => char.IsAsciiDigit(word[0]), ""));
         }
         catch (PgClusterException) when (PoolerRestartRule.HasTakeover(console.Version))
         {
-            // A takeover finds out by itself, and can be taken back.
+            // A restart with -R detects a broken executable and can be rolled back.
             return true;
         }
     }
 
-    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindAsync(
+    private async Task<(PoolerSnapshot Snapshot, PoolerProcess Process)> FindAsync(
         WireConnection console, bool mayDrop, CancellationToken cancellationToken)
     {
         try
         {
-            var look = await PoolerSnapshots.ReadAsync(console, cancellationToken);
-            if (PoolerRestartRule.ObjectionOf(pooler, look, mayDrop) is { } objection)
+            var snapshot = await PoolerSnapshots.ReadAsync(console, cancellationToken);
+            if (PoolerRestartRule.ObjectionOf(pooler, snapshot, mayDrop) is { } objection)
             {
                 throw objection;
             }
 
-            var process = FindProcess(console, look);
-            return PoolerRestartRule.ObjectionOf(pooler, look, process, PoolerProcesses.Keeper) is { } other ? throw other
-                : File.Exists(process.Program) ? (look, process)
+            var process = FindProcess(console, snapshot);
+            return PoolerRestartRule.ObjectionOf(pooler, snapshot, process, PoolerProcesses.Keeper) is { } other ? throw other
+                : File.Exists(process.Program) ? (snapshot, process)
                 : throw new PgClusterException(
                     Reason.MissingProgram,
-                    $"PgBouncer of {pooler} was started from {process.Program}, which is not there any more: install it again.")
+                    $"pooler {pooler} was started from {process.Program}, which no longer exists; reinstall PgBouncer")
                     {
                         Target = pooler
                     };
@@ -247,19 +247,21 @@ internal sealed partial class PgBouncerRestart(
     }
 
     /// <summary>
-    /// The process that listens where a new one asks for its connections; over TCP also the one that this console is spoken to with,
-    /// because a host elsewhere may have the same directory.
+    /// Finds the process that listens on the Unix socket that -R connects to. Over TCP, also verifies that this console is connected to the
+    /// same process, because another host may have the same socket directory.
     /// </summary>
-    private PoolerProcess FindProcess(WireConnection console, PoolerSnapshot look)
+    private PoolerProcess FindProcess(WireConnection console, PoolerSnapshot snapshot)
     {
-        var path = look.SocketPath;
+        var path = snapshot.SocketPath;
         if (SocketOwners.FindListening(path) is not { } listening
             || (console.Ends is { } ends && SocketOwners.FindEnd(ends.Server, ends.Client) is null))
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"PgBouncer of {pooler} does not run where its keeper does: only a keeper on the same host, and in the same container, "
-                    + $"can start another in its place.") { Target = pooler };
+                $"cannot restart pooler {pooler}: PgBouncer does not run on the same host and in the same container as its controller")
+            {
+                Target = pooler
+            };
         }
 
         var pid = SocketOwners.Find(listening);
@@ -267,41 +269,42 @@ internal sealed partial class PgBouncerRestart(
         {
             throw new PgClusterException(Reason.AccessDenied, string.Create(
                 CultureInfo.InvariantCulture,
-                $"PgBouncer of {pooler} belongs to another user than its keeper (id {OsAccount.CurrentUserId}), or was started by root and "
-                    + $"became that user: run both under one user, or restart it by its service.")) { Target = pooler };
+                $"pooler {pooler} runs as a different user than its controller (uid {OsAccount.CurrentUserId}), or was started by root and "
+                    + $"switched users; start both as the same user, or restart the PgBouncer service")) { Target = pooler };
         }
 
         return console.Ends is { } mine && SocketOwners.FindEnd(mine.Server, mine.Client) is { } end && !SocketOwners.Has(pid, end)
             ? throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"The PgBouncer that listens at {path} is not the one at {address}: give each of them a unix_socket_dir of its own.")
+                $"the PgBouncer that listens at {path} is not the one at {address}; give each PgBouncer its own unix_socket_dir")
                 {
                     Target = pooler
                 }
             : PoolerProcesses.Read(pid);
     }
 
-    /// <summary>True when the old process has ended; false when the new one did, or has not come to it in time.</summary>
-    private async Task<bool> IsTakenOverAsync(WireConnection console, OsProcess child, string mark, PoolerSnapshot look)
+    /// <summary>True when the old process has exited; false when the new one has exited or timed out.</summary>
+    private async Task<bool> IsTakenOverAsync(WireConnection console, OsProcess child, string mark, PoolerSnapshot snapshot)
     {
-        // PgBouncer drops who keeps it from handing over after suspend_timeout.
-        var suspend = double.TryParse(look.Setting("suspend_timeout"), NumberStyles.Float, CultureInfo.InvariantCulture, out var seconds)
+        // After suspend_timeout, PgBouncer drops the clients that block the transfer, so give up before that.
+        var suspend = double.TryParse(
+            snapshot.Setting("suspend_timeout"), NumberStyles.Float, CultureInfo.InvariantCulture, out var seconds)
             && seconds > 0
             ? TimeSpan.FromSeconds(seconds / 2)
-            : SwitchBudget;
-        var limit = suspend < SwitchBudget ? suspend : SwitchBudget;
+            : TransferTimeout;
+        var limit = suspend < TransferTimeout ? suspend : TransferTimeout;
         var began = time.GetTimestamp();
         while (time.GetElapsedTime(began) < limit)
         {
-            if (!await AnswersAsync(console))
+            if (!await RespondsAsync(console))
             {
                 return true;
             }
 
-            if (child.HasExited && Marked(mark).Count == 0)
+            if (child.HasExited && FindMarked(mark).Count == 0)
             {
-                // It may have ended the old one just before.
-                return !await AnswersAsync(console);
+                // The new process may have stopped the old one just before it exited.
+                return !await RespondsAsync(console);
             }
 
             await Task.Delay(Interval, time, CancellationToken.None);
@@ -311,19 +314,19 @@ internal sealed partial class PgBouncerRestart(
     }
 
     /// <summary>
-    /// Lets the old process go on without the new one. True when the old one has ended all the same, and the new one goes on.
+    /// Resumes the old process and kills the new one. Returns true if the old process has exited after all; the new one then keeps running.
     /// </summary>
-    private async Task<bool> TakeBackAsync(WireConnection console, string mark)
+    private async Task<bool> RollBackAsync(WireConnection console, string mark)
     {
-        var started = Marked(mark);
+        var started = FindMarked(mark);
         foreach (var one in started)
         {
             one.Signal(UnixSignal.Stop);
         }
 
-        // What it had said before it was stopped, SHUTDOWN perhaps, has been heard by then.
-        await Task.Delay(Settling, time, CancellationToken.None);
-        if (!await AnswersAsync(console))
+        // Give the old process time to handle a SHUTDOWN that the new one may have sent before it was stopped.
+        await Task.Delay(SettleDelay, time, CancellationToken.None);
+        if (!await RespondsAsync(console))
         {
             foreach (var one in started)
             {
@@ -335,12 +338,12 @@ internal sealed partial class PgBouncerRestart(
 
         try
         {
-            // Refused when it had not been suspended yet.
+            // This fails harmlessly if the old process was not suspended yet.
             await console.QueryAsync("RESUME", CancellationToken.None);
         }
         catch (IOException)
         {
-            // It ended, for another cause; the message has the log.
+            // The old process exited for another reason. The caller's error includes the log.
         }
 
         foreach (var one in started)
@@ -351,12 +354,12 @@ internal sealed partial class PgBouncerRestart(
         return false;
     }
 
-    private async Task<bool> AnswersAsync(WireConnection console)
+    private async Task<bool> RespondsAsync(WireConnection console)
     {
         try
         {
-            using var budget = new CancellationTokenSource(AnswerBudget, time);
-            await console.QueryAsync("SHOW VERSION", budget.Token);
+            using var deadline = new CancellationTokenSource(ResponseTimeout, time);
+            await console.QueryAsync("SHOW VERSION", deadline.Token);
             return true;
         }
         catch (Exception e) when (e is IOException or OperationCanceledException)
@@ -366,54 +369,54 @@ internal sealed partial class PgBouncerRestart(
     }
 
     /// <summary>
-    /// The new process, once it answers. It reads its file once more: what was written between its first look and the end of the old one
-    /// was a RELOAD of the old one.
+    /// Waits until the new process responds, and reloads it. The configuration may have changed after the new process read it, and the
+    /// RELOAD for that change went to the old process.
     /// </summary>
-    private async Task<(PoolerSnapshot Look, int Pid)> MeetAsync(PoolerSnapshot before, string mark)
+    private async Task<(PoolerSnapshot Snapshot, int Pid)> WaitForSuccessorAsync(PoolerSnapshot before, string mark)
     {
-        using var budget = new CancellationTokenSource(AnswerBudget, time);
+        using var deadline = new CancellationTokenSource(ResponseTimeout, time);
         while (true)
         {
-            budget.Token.ThrowIfCancellationRequested();
+            deadline.Token.ThrowIfCancellationRequested();
             var pid = SocketOwners.FindListening(before.SocketPath) is { } listening ? SocketOwners.Find(listening) : 0;
             if (pid > 0 && ProcessStat.HasEnvironment(pid, Marker, mark))
             {
                 try
                 {
                     await using var console = await WireConnection.OpenAsync(
-                        address, user, password(), PoolerDatabase.ConsoleName, budget.Token);
-                    await console.QueryAsync("RELOAD", budget.Token);
-                    return (await PoolerSnapshots.ReadAsync(console, budget.Token), pid);
+                        address, user, password(), PoolerDatabase.ConsoleName, deadline.Token);
+                    await console.QueryAsync("RELOAD", deadline.Token);
+                    return (await PoolerSnapshots.ReadAsync(console, deadline.Token), pid);
                 }
-                catch (IOException) when (Marked(mark).Count > 0)
+                catch (IOException) when (FindMarked(mark).Count > 0)
                 {
-                    // It runs, and has until the end of the budget.
+                    // The new process is still running, so retry until the timeout.
                 }
             }
 
-            await Task.Delay(Interval, time, budget.Token);
+            await Task.Delay(Interval, time, deadline.Token);
         }
     }
 
-    private PoolerRestart Describe(PoolerSnapshot look, PoolerProcess process) => new()
+    private PoolerRestart Describe(PoolerSnapshot snapshot, PoolerProcess process) => new()
     {
         Cluster = cluster,
         Pooler = pooler,
         Program = process.Program,
         OldPid = process.Pid,
-        OldVersion = look.Version,
-        Clients = look.Clients.Count,
-        Servers = look.Servers.Count,
-        Dropped = look.Dropped,
-        LosePrepared = look.WithPrepared,
+        OldVersion = snapshot.Version,
+        Clients = snapshot.Clients.Count,
+        Servers = snapshot.Servers.Count,
+        Dropped = snapshot.Dropped,
+        LosePrepared = snapshot.WithPrepared,
     };
 
     private PgClusterException Unreachable(Exception exception) =>
         exception as PgClusterException
         ?? new PgClusterException(
-            Reason.PoolerUnreachable, $"PgBouncer at {address} does not answer: {exception.Message}.", exception) { Target = pooler };
+            Reason.PoolerUnreachable, $"PgBouncer at {address} is not responding: {exception.Message}", exception) { Target = pooler };
 
-    /// <summary>What a new process says from now on: at its output, or else in the log file of its configuration.</summary>
+    /// <summary>Reads what the new process logs from now on: its output, or else the logfile of its configuration.</summary>
     private sealed record SuccessorLog(string Output, string Own)
     {
         private readonly (long Output, long Own) _before = (LogTail.Length(Output), LogTail.Length(Own));

@@ -3,7 +3,7 @@ using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>What /proc says of the processes that a restart of a PgBouncer is about.</summary>
+/// <summary>Reads the details of the processes involved in a PgBouncer restart from /proc.</summary>
 internal static class PoolerProcesses
 {
     private const string Deleted = " (deleted)";
@@ -11,7 +11,7 @@ internal static class PoolerProcesses
     /// <summary>This process.</summary>
     internal static PoolerProcess Keeper => Read(Environment.ProcessId);
 
-    /// <summary>A process; what cannot be read of it is empty.</summary>
+    /// <summary>Reads a process. Fields that cannot be read are empty.</summary>
     internal static PoolerProcess Read(int pid)
     {
         var words = Words(pid, "cmdline");
@@ -25,19 +25,19 @@ internal static class PoolerProcesses
             ErrorFileOf(LinkOf(pid, "fd/2")));
     }
 
-    /// <summary>The environment it was started with.</summary>
+    /// <summary>The environment that the process was started with.</summary>
     internal static Dictionary<string, string> EnvironmentOf(int pid) =>
         Words(pid, "environ").Select(word => word.Split('=', 2)).Where(pair => pair.Length == 2)
             .GroupBy(pair => pair[0], StringComparer.Ordinal)
             .ToDictionary(same => same.Key, same => same.First()[1], StringComparer.Ordinal);
 
-    /// <summary>The file of a program that may have been replaced since it was started.</summary>
+    /// <summary>The path of an executable, even if the file was replaced after the process started.</summary>
     internal static string ProgramOf(string link) => link.EndsWith(Deleted, StringComparison.Ordinal) ? link[..^Deleted.Length] : link;
 
-    /// <summary>The innermost unit, when it is a service; empty when it is something else, or there is none.</summary>
+    /// <summary>The innermost systemd unit if it is a service; otherwise empty.</summary>
     internal static string UnitOf(string controlGroups)
     {
-        // In a container, one of the two hierarchies may be the host's, and name no unit.
+        // In a container, one of the two cgroup hierarchies may be the host's and contain no unit.
         var unit = controlGroups.Split('\n')
             .Where(line => line.StartsWith("0::", StringComparison.Ordinal) || line.Contains(":name=systemd:", StringComparison.Ordinal))
             .SelectMany(line => line.Split('/'))
@@ -46,7 +46,7 @@ internal static class PoolerProcesses
         return unit?.EndsWith(".service", StringComparison.Ordinal) == true ? unit : "";
     }
 
-    /// <summary>The soft or the hard limit of open files; 0 when it is not there.</summary>
+    /// <summary>The soft or hard limit on open files; 0 when it is not listed.</summary>
     internal static long OpenFilesOf(string limits, bool hard)
     {
         const string Name = "Max open files";
@@ -58,8 +58,8 @@ internal static class PoolerProcesses
     }
 
     /// <summary>
-    /// The file that standard error goes to; empty for a terminal, a pipe or what has been deleted. /dev/shm holds files like any other
-    /// folder.
+    /// The file that standard error is written to; empty for a terminal, a pipe or a deleted file. Files in /dev/shm count as regular
+    /// files.
     /// </summary>
     internal static string ErrorFileOf(string? link) =>
         link is not null && File.Exists(link)

@@ -6,13 +6,13 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <summary>Reads a <see cref="PoolerSnapshot"/> from a console.</summary>
 internal static class PoolerSnapshots
 {
-    private static readonly string[] Questions = ["SHOW CONFIG", "SHOW DATABASES", "SHOW CLIENTS", "SHOW SERVERS"];
+    private static readonly string[] Queries = ["SHOW CONFIG", "SHOW DATABASES", "SHOW CLIENTS", "SHOW SERVERS"];
 
-    /// <exception cref="ServerErrorException">The console refused.</exception>
-    /// <exception cref="IOException">It ended.</exception>
+    /// <exception cref="ServerErrorException">The console refused a command.</exception>
+    /// <exception cref="IOException">The connection was closed.</exception>
     internal static async Task<PoolerSnapshot> ReadAsync(WireConnection console, CancellationToken cancellationToken)
     {
-        var answers = await console.QueryAllAsync(Questions, cancellationToken);
+        var answers = await console.QueryAllAsync(Queries, cancellationToken);
         foreach (var answer in answers)
         {
             answer.ThrowIfError();

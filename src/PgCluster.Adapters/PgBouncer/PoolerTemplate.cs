@@ -7,8 +7,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// PgBouncer's configuration file as made from a template, with the variables <c>{{.Host}}</c>, <c>{{.Port}}</c> and <c>{{.Database}}</c>.
-/// The file is replaced in one step, so that a PgBouncer that reads it at any moment reads all of the old or all of the new one.
+/// Renders PgBouncer's configuration file from a template with the variables <c>{{.Host}}</c>, <c>{{.Port}}</c> and <c>{{.Database}}</c>.
+/// The file is replaced atomically, so PgBouncer always reads either the complete old file or the complete new one.
 /// </summary>
 internal sealed class PoolerTemplate : IPoolerConfig
 {
@@ -22,13 +22,13 @@ internal sealed class PoolerTemplate : IPoolerConfig
     private readonly string _configFile;
     private readonly string? _database;
 
-    // What was last found without a mistake, of a template that includes nothing: it is asked about every second.
-    private (string Template, IReadOnlyCollection<PrimaryAddress> Primaries, PoolerSetup? Running)? _sound;
+    // The last input that passed validation, cached because validation runs every second. A template with %include is never cached.
+    private (string Template, IReadOnlyCollection<PrimaryAddress> Primaries, PoolerSetup? Running)? _lastValid;
 
-    /// <summary>Makes it; no file is read yet.</summary>
+    /// <summary>Creates the renderer without reading any file.</summary>
     /// <param name="templateFile">Path of the template.</param>
-    /// <param name="configFile">Path of the file to write: the one PgBouncer was started with.</param>
-    /// <param name="database">Value of <c>{{.Database}}</c> where the target has none; null when the template must not use it.</param>
+    /// <param name="configFile">Path of the file to write, which must be the file that PgBouncer was started with.</param>
+    /// <param name="database">The default for <c>{{.Database}}</c>; null when the template must not use the variable.</param>
     public PoolerTemplate(string templateFile, string configFile, string? database)
     {
         ArgumentException.ThrowIfNullOrEmpty(templateFile);
@@ -38,7 +38,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
         _database = database;
     }
 
-    /// <summary>The template with the variables' values in it.</summary>
+    /// <summary>Returns the template with its variables substituted.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the template or a value cannot be used.</exception>
     public async Task<string> RenderAsync(PoolerTarget target, CancellationToken cancellationToken) =>
         Render(await ReadAsync(cancellationToken), target).Text;
@@ -51,7 +51,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            throw Invalid($"failed to read the PgBouncer template {_templateFile}: {exception.Message}", _templateFile, exception);
+            throw Invalid($"could not read the PgBouncer template {_templateFile}: {exception.Message}", _templateFile, exception);
         }
     }
 
@@ -63,8 +63,8 @@ internal sealed class PoolerTemplate : IPoolerConfig
             && file.Entries.LastOrDefault(entry => entry is { Section: "pgbouncer", Name: RequiredSetting })?.Value.Split([',', ' ', '\t'])
                 .Contains(RequiredParameter) != true)
         {
-            // Drivers send it at login, and PgBouncer turns away whoever sends a parameter that it neither tracks nor ignores.
-            throw Invalid($"the PgBouncer template {_templateFile} needs {RequiredSetting} with {RequiredParameter} in it", _templateFile);
+            // Drivers send this parameter at login, and PgBouncer rejects a client that sends a parameter it neither tracks nor ignores.
+            throw Invalid($"the PgBouncer template {_templateFile} must list {RequiredParameter} in {RequiredSetting}", _templateFile);
         }
 
         return (text, file);
@@ -75,25 +75,25 @@ internal sealed class PoolerTemplate : IPoolerConfig
         var text = await RenderAsync(target, cancellationToken);
         try
         {
-            // A link stays a link: what it leads to is replaced.
+            // Preserve a symbolic link and replace its target.
             var file = new FileInfo(_configFile);
             var path = file.LinkTarget is null ? file.FullName : file.ResolveLinkTarget(returnFinalTarget: true)!.FullName;
             if (path != file.FullName && OsAccount.ToActAs(file.DirectoryName!) is { } user && OsAccount.OwnerOf(path) != user.UserId)
             {
                 throw new IOException(
-                    $"it is a link of user {user.UserId} to a file of somebody else, which root does not replace; if {path} is meant, "
-                        + $"name it in poolers.config_file");
+                    $"root does not follow a symbolic link of user {user.UserId} to another user's file; if {path} is the intended file, "
+                        + $"set poolers.config_file to it");
             }
 
             var bytes = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false).GetBytes(text);
-            if (!await IsAlreadyAsync(path, bytes, cancellationToken))
+            if (!await HasContentAsync(path, bytes, cancellationToken))
             {
                 await ReplaceAsync(path, bytes, cancellationToken);
             }
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            throw Invalid($"failed to write the PgBouncer configuration {_configFile}: {exception.Message}", _configFile, exception);
+            throw Invalid($"could not write the PgBouncer configuration {_configFile}: {exception.Message}", _configFile, exception);
         }
     }
 
@@ -111,7 +111,8 @@ internal sealed class PoolerTemplate : IPoolerConfig
             }
 
             return redirect.Database != redirect.SourceDatabase && moved == named
-                ? $"{_templateFile} has no {{{{.Database}}}} that would lead from {redirect.SourceDatabase} to {redirect.Database}"
+                ? $"{_templateFile} does not use {{{{.Database}}}}, so the pooler cannot be repointed from database "
+                    + $"{redirect.SourceDatabase} to {redirect.Database}"
                 : null;
         }
         catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
@@ -126,14 +127,14 @@ internal sealed class PoolerTemplate : IPoolerConfig
         try
         {
             var template = await ReadAsync(cancellationToken);
-            if (_sound == (template, primaries, running))
+            if (_lastValid == (template, primaries, running))
             {
                 return null;
             }
 
             var found = primaries.Select(primary => PgBouncerFileCheck.MistakeIn(Render(template, new(primary)).File, primary, running))
                 .FirstOrDefault(mistake => mistake is not null);
-            _sound = found is null && !template.Contains(PgBouncerFile.Include, StringComparison.Ordinal)
+            _lastValid = found is null && !template.Contains(PgBouncerFile.Include, StringComparison.Ordinal)
                 ? (template, primaries, running)
                 : null;
             return found;
@@ -144,7 +145,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
         }
     }
 
-    private static async Task<bool> IsAlreadyAsync(string path, byte[] bytes, CancellationToken cancellationToken)
+    private static async Task<bool> HasContentAsync(string path, byte[] bytes, CancellationToken cancellationToken)
     {
         var file = new FileInfo(path);
         if (!file.Exists || file.Length != bytes.Length)
@@ -158,14 +159,14 @@ internal sealed class PoolerTemplate : IPoolerConfig
 
     private static async Task ReplaceAsync(string path, byte[] bytes, CancellationToken cancellationToken)
     {
-        // In the same directory: a rename across file systems is a copy.
+        // Use the same directory, because a rename across file systems is not atomic.
         var temporary = Path.Combine(Path.GetDirectoryName(path)!, $".{Path.GetFileName(path)}.{Guid.NewGuid():N}.tmp");
         try
         {
             var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
             if (!OperatingSystem.IsWindows())
             {
-                // A template may hold passwords: nobody else's until it has the mode of the file it replaces.
+                // A template may contain passwords, so the file stays private until it gets the mode of the file that it replaces.
                 options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
             }
 
@@ -175,7 +176,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
                 stream.Flush(flushToDisk: true);
                 if (!OperatingSystem.IsWindows())
                 {
-                    // By the descriptor: whoever owns the directory can put a link in the place of the name.
+                    // Use the descriptor, because the owner of the directory could replace the name with a symbolic link.
                     var mode = File.Exists(path)
                         ? File.GetUnixFileMode(path) & ~(UnixFileMode.SetUser | UnixFileMode.SetGroup)
                         : DefaultMode;
@@ -228,11 +229,13 @@ internal sealed class PoolerTemplate : IPoolerConfig
             ".Host" => target.Address.Host,
             ".Port" => target.Address.Port.ToString(CultureInfo.InvariantCulture),
             ".Database" =>
-                target.Database ?? _database ?? throw InvalidLine(template, at, "{{.Database}} is used and no database is configured"),
-            _ => throw InvalidLine(template, at, $"{{{{{name}}}}} is none of {{{{.Host}}}}, {{{{.Port}}}} and {{{{.Database}}}}"),
+                target.Database ?? _database
+                    ?? throw InvalidLine(template, at, $"{{{{.Database}}}} is used, but no database is configured"),
+            _ => throw InvalidLine(
+                template, at, $"unknown variable {{{{{name}}}}}; expected {{{{.Host}}}}, {{{{.Port}}}} or {{{{.Database}}}}"),
         };
 
-        // The address comes from etcd: whoever can write there must not be able to write PgBouncer's other settings.
+        // The address comes from etcd. Write access to etcd must not allow injecting other PgBouncer settings.
         if (value.Length == 0
             || value.Any(static character =>
                 char.IsControl(character) || char.IsWhiteSpace(character) || "'\"\\;#=,{}".Contains(character, StringComparison.Ordinal)))
@@ -243,13 +246,14 @@ internal sealed class PoolerTemplate : IPoolerConfig
             }
 
             throw InvalidLine(
-                template, at, $"the value of {{{{{name}}}}} is empty or has a character that means something in PgBouncer's configuration");
+                template, at,
+                $"the value of {{{{{name}}}}} is empty or contains a character that has a special meaning in a PgBouncer configuration");
         }
 
         return value;
     }
 
-    /// <summary>Whether the variable is all of a dbname, which PgBouncer takes in quotes.</summary>
+    /// <summary>Returns whether the variable is the entire value of dbname, which PgBouncer accepts in quotes.</summary>
     private static bool IsWholeName(string template, int at) => template.AsSpan(0, at).EndsWith(" dbname=", StringComparison.Ordinal)
         && template.AsSpan(template.IndexOf("}}", at, StringComparison.Ordinal) + 2) is [] or [' ' or '\t' or '\r' or '\n', ..];
 
@@ -257,7 +261,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
     {
         var line = 1 + template.AsSpan(0, at).Count('\n');
         return Invalid(
-            string.Create(CultureInfo.InvariantCulture, $"the PgBouncer template {_templateFile} cannot be used, line {line}: {what}"),
+            string.Create(CultureInfo.InvariantCulture, $"invalid PgBouncer template {_templateFile}, line {line}: {what}"),
             _templateFile);
     }
 

@@ -1,6 +1,6 @@
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>What one simple query answered: rows by column name, or an error.</summary>
+/// <summary>The result of one simple query: rows with named columns, or an error.</summary>
 internal sealed class QueryResult
 {
     private readonly Dictionary<string, int> _columns = new(StringComparer.Ordinal);
@@ -9,7 +9,7 @@ internal sealed class QueryResult
     /// <summary>The error; null when there was none.</summary>
     public ServerErrorException? Error { get; set; }
 
-    /// <summary>CommandComplete's tag; null when it did not come.</summary>
+    /// <summary>The tag of CommandComplete; null when none was received.</summary>
     public string? Tag { get; set; }
 
     public int RowCount => _rows.Count;
@@ -29,7 +29,7 @@ internal sealed class QueryResult
     public string? Text(int row, string column) =>
         _columns.TryGetValue(column, out var index) && index < _rows[row].Length ? _rows[row][index] : null;
 
-    /// <summary>The cell as a number; 0 when it is NULL, absent or no number.</summary>
+    /// <summary>The cell as a number; 0 when it is NULL, absent or not a number.</summary>
     public int Number(int row, string column) =>
         int.TryParse(Text(row, column), System.Globalization.CultureInfo.InvariantCulture, out var number) ? number : 0;
 
@@ -42,7 +42,7 @@ internal sealed class QueryResult
     }
 }
 
-/// <summary>An ErrorResponse: what the server said, with its SQLSTATE. The connection goes on unless the severity is FATAL.</summary>
+/// <summary>An ErrorResponse from the server, with its SQLSTATE. The connection stays usable unless the severity is FATAL.</summary>
 internal sealed class ServerErrorException : Exception
 {
     public ServerErrorException(string severity, string sqlState, string text)
@@ -55,6 +55,6 @@ internal sealed class ServerErrorException : Exception
     /// <summary>ERROR, FATAL or PANIC.</summary>
     public string Severity { get; }
 
-    /// <summary>Five characters.</summary>
+    /// <summary>The five-character error code.</summary>
     public string SqlState { get; }
 }

@@ -5,14 +5,14 @@ using System.Text;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// The client's half of SCRAM-SHA-256 without channel binding (RFC 5802, RFC 7677): three messages out, each computed from what came in.
-/// The user's name stays empty in it, as in all of PostgreSQL: the one of the startup packet counts.
+/// The client side of SCRAM-SHA-256 without channel binding (RFC 5802, RFC 7677). As always in PostgreSQL, the user name in the exchange is
+/// empty, because the server uses the name from the startup packet.
 /// </summary>
 internal sealed class ScramExchange
 {
     public const string Mechanism = "SCRAM-SHA-256";
 
-    // A server that asks for more rounds than this is out to keep us busy.
+    // Prevents a malicious server from tying up the processor with a huge iteration count.
     private const int MaxIterations = 1_000_000;
 
     private readonly byte[] _password;
@@ -22,7 +22,7 @@ internal sealed class ScramExchange
 
     public ScramExchange(string password, string? clientNonce = null, string name = "")
     {
-        // SASLprep's normalisation; text that cannot be normalised is used as it is, as the server does.
+        // The normalization step of SASLprep. Text that cannot be normalized is used unchanged, as on the server.
         _password = Encoding.UTF8.GetBytes(
             password.IsNormalized(NormalizationForm.FormKC) ? password : password.Normalize(NormalizationForm.FormKC));
         _name = name;
@@ -33,7 +33,7 @@ internal sealed class ScramExchange
 
     public string ClientFirst() => "n,," + ClientFirstBare;
 
-    /// <exception cref="FormatException">The server's message is not as the RFC says, or answers somebody else's nonce.</exception>
+    /// <exception cref="FormatException">The server's message violates the RFC or has the wrong nonce.</exception>
     public string ClientFinal(string serverFirst)
     {
         var nonce = Attribute(serverFirst, 'r');
@@ -46,7 +46,7 @@ internal sealed class ScramExchange
 
         if (nonce.Length <= _clientNonce.Length || !nonce.StartsWith(_clientNonce, StringComparison.Ordinal))
         {
-            throw new FormatException("the server's SCRAM nonce does not continue ours");
+            throw new FormatException("the server's SCRAM nonce does not begin with the client's nonce");
         }
 
         var withoutProof = $"c=biws,r={nonce}";
@@ -63,7 +63,7 @@ internal sealed class ScramExchange
         return $"{withoutProof},p={Convert.ToBase64String(proof)}";
     }
 
-    /// <summary>Whether the server has proven that it knows the password too.</summary>
+    /// <summary>Returns whether the server has proved that it also knows the password.</summary>
     public bool IsServerGenuine(string serverFinal) =>
         _serverSignature.Length > 0
         && CryptographicOperations.FixedTimeEquals(_serverSignature, Convert.FromBase64String(Attribute(serverFinal, 'v')));

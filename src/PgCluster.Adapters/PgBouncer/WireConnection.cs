@@ -10,16 +10,16 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// One connection of PostgreSQL's protocol, version 3.0, with the simple query protocol only: all that PgBouncer's console speaks.
-/// Not for two callers at a time. After any exception other than a query's own <see cref="ServerErrorException"/> the stream may stand in
-/// the middle of an answer: <see cref="IsBroken"/> is then true and the connection is only good for disposing.
+/// A connection that uses version 3.0 of the PostgreSQL protocol with simple queries only, which is all that PgBouncer's console supports.
+/// Not thread-safe. After any exception other than a query's own <see cref="ServerErrorException"/>, the stream may be in the middle of a
+/// response: <see cref="IsBroken"/> is then true, and the connection can only be disposed.
 /// </summary>
 internal sealed class WireConnection : IAsyncDisposable
 {
     private const int ProtocolVersion = 196608;
     private const int TlsRequest = 80877103;
 
-    // The console's answers are small; a length beyond this means that we do not read what we think.
+    // Console responses are small. A greater length means that the stream is out of sync or uses another protocol.
     private const int MaxMessage = 64 * 1024 * 1024;
 
     private readonly Socket _socket;
@@ -32,28 +32,22 @@ internal sealed class WireConnection : IAsyncDisposable
 
     private WireConnection(Socket socket) => _socket = socket;
 
-    /// <summary>True when nothing more can be asked of it.</summary>
+    /// <summary>True when the connection can no longer be used.</summary>
     public bool IsBroken { get; private set; }
 
-    /// <summary>
-    /// True while it can be asked something, as far as this end knows: one that the other end has closed since its last answer has that to
-    /// read.
-    /// </summary>
+    /// <summary>True while the connection appears usable. An idle socket becomes readable when the server closes it.</summary>
     public bool IsOpen => !IsBroken && _pending == 0 && !_socket.Poll(TimeSpan.Zero, SelectMode.SelectRead);
 
-    /// <summary>PgBouncer's version, for example 1.18.0; empty when it said none.</summary>
+    /// <summary>PgBouncer's version, for example 1.18.0; empty when it reported none.</summary>
     public string Version => _parameters.TryGetValue("server_version", out var version) ? version.Split('/')[0] : "";
 
-    /// <summary>The server's end and this one's; null over a Unix socket.</summary>
+    /// <summary>The server and client endpoints; null over a Unix socket.</summary>
     public (IPEndPoint Server, IPEndPoint Client)? Ends =>
         _socket is { RemoteEndPoint: IPEndPoint server, LocalEndPoint: IPEndPoint client } ? (server, client) : null;
 
-    /// <summary>
-    /// Opens one. Over TCP it is under TLS where the server has it, whoever the server is, as with libpq's sslmode=prefer; with a CA as
-    /// with verify-full.
-    /// </summary>
+    /// <summary>Opens a connection. Over TCP it behaves like libpq's sslmode=prefer, or like verify-full when a CA is configured.</summary>
     /// <exception cref="ServerErrorException">The server refused the login.</exception>
-    /// <exception cref="IOException">Nothing listens there, or what does is no PostgreSQL.</exception>
+    /// <exception cref="IOException">The connection failed, or the server does not use the PostgreSQL protocol.</exception>
     public static async Task<WireConnection> OpenAsync(
         PgBouncerAddress address, string user, string password, string database, CancellationToken cancellationToken)
     {
@@ -69,7 +63,9 @@ internal sealed class WireConnection : IAsyncDisposable
         catch (TlsException exception) when (address.CaFile.Length > 0)
         {
             throw new IOException(
-                $"poolers.ca_file asks for TLS with a certificate of {address.CaFile} for {address.Host}: {exception.Message}", exception);
+                $"poolers.ca_file requires TLS with a certificate for {address.Host} that is signed by {address.CaFile}: "
+                    + $"{exception.Message}",
+                exception);
         }
         catch (TlsException exception)
         {
@@ -80,8 +76,8 @@ internal sealed class WireConnection : IAsyncDisposable
             catch (ServerErrorException refusal) when (refusal.Message.Contains("SSL required", StringComparison.Ordinal))
             {
                 throw new IOException(
-                    $"it wants TLS, and perhaps a certificate of its clients ({exception.Message}): set poolers.socket_directory, "
-                        + $"the directory of its Unix socket, which needs neither",
+                    $"PgBouncer requires TLS, possibly with a client certificate ({exception.Message}); "
+                        + $"set poolers.socket_directory to connect through its Unix socket, which needs neither",
                     exception);
             }
         }
@@ -113,7 +109,7 @@ internal sealed class WireConnection : IAsyncDisposable
             await connection.DisposeAsync();
             if (secured && exception is IOException or AuthenticationException)
             {
-                // Whether the server takes this end's lack of a certificate shows with the first answer.
+                // A server that requires a client certificate may reject the connection only with its first response.
                 throw new TlsException(exception);
             }
 
@@ -121,7 +117,8 @@ internal sealed class WireConnection : IAsyncDisposable
             if (address.IsSocket && exception is SocketException { SocketErrorCode: SocketError.AddressNotAvailable })
             {
                 throw new IOException(
-                    "there is no such socket: PgBouncer is not running, or its unix_socket_dir is not poolers.socket_directory", exception);
+                    "the socket does not exist: PgBouncer is not running, or its unix_socket_dir differs from poolers.socket_directory",
+                    exception);
             }
 
             if (exception is SocketException or ArgumentException or FormatException or OverflowException)
@@ -133,14 +130,14 @@ internal sealed class WireConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Sends one query and reads its answer.</summary>
+    /// <summary>Sends one query and reads its result.</summary>
     public async Task<QueryResult> QueryAsync(string sql, CancellationToken cancellationToken)
     {
         await SendAsync([sql], cancellationToken);
         return await ReceiveAsync(cancellationToken);
     }
 
-    /// <summary>Sends all queries in one write and reads all answers: one round trip.</summary>
+    /// <summary>Sends all queries in one write and reads all results, in one round trip.</summary>
     public async Task<IReadOnlyList<QueryResult>> QueryAllAsync(IReadOnlyList<string> queries, CancellationToken cancellationToken)
     {
         if (queries.Count == 0)
@@ -158,7 +155,7 @@ internal sealed class WireConnection : IAsyncDisposable
         return results;
     }
 
-    /// <summary>Sends queries without reading their answers.</summary>
+    /// <summary>Sends queries without reading their results.</summary>
     public async Task SendAsync(IReadOnlyList<string> queries, CancellationToken cancellationToken)
     {
         var message = new ArrayBufferWriter<byte>();
@@ -176,7 +173,7 @@ internal sealed class WireConnection : IAsyncDisposable
         await FlushAsync(message.WrittenMemory, cancellationToken);
     }
 
-    /// <summary>Reads the answer to the oldest query that has none yet. A query's error is in the result, not thrown.</summary>
+    /// <summary>Reads the result of the oldest pending query. A query's error is returned in the result, not thrown.</summary>
     public async Task<QueryResult> ReceiveAsync(CancellationToken cancellationToken)
     {
         var result = new QueryResult();
@@ -200,7 +197,7 @@ internal sealed class WireConnection : IAsyncDisposable
                         result.Error = WireMessages.ReadError(body.Span);
                         if (result.Error.Severity is not "ERROR")
                         {
-                            throw new IOException($"the server ended the connection: {result.Error.Message}", result.Error);
+                            throw new IOException($"the server terminated the connection: {result.Error.Message}", result.Error);
                         }
 
                         break;
@@ -208,7 +205,7 @@ internal sealed class WireConnection : IAsyncDisposable
                         _pending--;
                         return result;
                     default:
-                        ReadAside(type, body.Span);
+                        HandleOtherMessage(type, body.Span);
                         break;
                 }
             }
@@ -225,26 +222,26 @@ internal sealed class WireConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Says goodbye when the connection is idle, and closes it.</summary>
+    /// <summary>Sends Terminate if the connection is idle, and closes it.</summary>
     public ValueTask DisposeAsync()
     {
         try
         {
             if (!IsBroken && _pending == 0)
             {
-                // Not worth waiting for: a full send buffer means that nobody reads.
+                // Do not block: a full send buffer means that the server is not reading.
                 _socket.SendTimeout = 1;
                 _stream?.Write([(byte)'X', 0, 0, 0, 4]);
             }
             else if (_socket.ProtocolType == ProtocolType.Tcp)
             {
-                // What is still on its way must not arrive after what another connection says next: a PAUSE after its RESUME.
+                // Discard unsent data. Otherwise a PAUSE could arrive after the RESUME that another connection sends next.
                 _socket.LingerState = new LingerOption(true, 0);
             }
         }
         catch (Exception exception) when (exception is SocketException or IOException or ObjectDisposedException)
         {
-            // It is gone already, which is what was wanted.
+            // The connection is already closed.
         }
         finally
         {
@@ -256,7 +253,7 @@ internal sealed class WireConnection : IAsyncDisposable
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>Asks for TLS, and goes on under it when the server agrees.</summary>
+    /// <summary>Requests TLS, and performs the handshake if the server agrees.</summary>
     private async Task SecureAsync(PgBouncerAddress address, CancellationToken cancellationToken)
     {
         var request = new byte[8];
@@ -264,17 +261,17 @@ internal sealed class WireConnection : IAsyncDisposable
         BinaryPrimitives.WriteInt32BigEndian(request.AsSpan(4), TlsRequest);
         await FlushAsync(request, cancellationToken);
 
-        // One byte and no more: what follows it belongs to TLS.
+        // Read exactly one byte, because the following bytes belong to TLS.
         var answer = new byte[1];
         await _stream!.ReadExactlyAsync(answer, cancellationToken);
         if (answer[0] is not ((byte)'S' or (byte)'N'))
         {
-            throw new FormatException("whoever answers does not speak PostgreSQL's protocol");
+            throw new FormatException("the server does not use the PostgreSQL protocol");
         }
 
         if (answer[0] == (byte)'S')
         {
-            // Without a CA it keeps listeners out, not impostors.
+            // Without a CA, TLS prevents eavesdropping but not impersonation.
 #pragma warning disable CA5359
             var options = address.CaFile.Length > 0
                 ? GrpcCertificates.ForClient(new GrpcTlsOptions(address.CaFile, null, null))
@@ -287,7 +284,7 @@ internal sealed class WireConnection : IAsyncDisposable
         }
         else if (address.CaFile.Length > 0)
         {
-            throw new TlsException(new IOException("it offers no TLS; set client_tls_sslmode there"));
+            throw new TlsException(new IOException("PgBouncer does not offer TLS; set client_tls_sslmode in its configuration"));
         }
     }
 
@@ -310,7 +307,7 @@ internal sealed class WireConnection : IAsyncDisposable
             switch (type)
             {
                 case (byte)'Z' when scram is not null && !genuine:
-                    throw new FormatException("the server skipped its own proof of the password");
+                    throw new FormatException("the server did not send its SCRAM signature");
                 case (byte)'Z':
                     return;
                 case (byte)'E':
@@ -323,7 +320,7 @@ internal sealed class WireConnection : IAsyncDisposable
                         case 0:
                             if (scram is not null && !genuine)
                             {
-                                throw new FormatException("the server skipped its own proof of the password");
+                                throw new FormatException("the server did not send its SCRAM signature");
                             }
 
                             break;
@@ -344,12 +341,12 @@ internal sealed class WireConnection : IAsyncDisposable
                             genuine = scram.IsServerGenuine(Encoding.UTF8.GetString(body.Span[4..]));
                             if (!genuine)
                             {
-                                throw new FormatException("the server's proof of the password is wrong");
+                                throw new FormatException("the server's SCRAM signature is incorrect");
                             }
 
                             break;
                         default:
-                            throw new FormatException($"the server asks for authentication method {method}, which is not supported");
+                            throw new FormatException($"the server requested authentication method {method}, which is not supported");
                     }
 
                     if (reply is not null)
@@ -361,14 +358,14 @@ internal sealed class WireConnection : IAsyncDisposable
 
                     break;
                 default:
-                    ReadAside(type, body.Span);
+                    HandleOtherMessage(type, body.Span);
                     break;
             }
         }
     }
 
-    /// <summary>Messages that may come at any time, and those that say nothing we need.</summary>
-    private void ReadAside(byte type, ReadOnlySpan<byte> body)
+    /// <summary>Handles asynchronous messages, and ignores those that carry nothing of interest.</summary>
+    private void HandleOtherMessage(byte type, ReadOnlySpan<byte> body)
     {
         switch (type)
         {
@@ -379,7 +376,7 @@ internal sealed class WireConnection : IAsyncDisposable
             case (byte)'K' or (byte)'N' or (byte)'A' or (byte)'I':
                 break;
             default:
-                throw new FormatException($"message type {type} is not one of the simple query protocol");
+                throw new FormatException($"unexpected message type {type} in the simple query protocol");
         }
     }
 
@@ -401,7 +398,7 @@ internal sealed class WireConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>The body is only good until the next message is read.</summary>
+    /// <summary>Reads one message. The body is valid only until the next message is read.</summary>
     private async ValueTask<(byte Type, ReadOnlyMemory<byte> Body)> ReadMessageAsync(CancellationToken cancellationToken)
     {
         await FillAsync(5, cancellationToken);
@@ -409,7 +406,7 @@ internal sealed class WireConnection : IAsyncDisposable
         var length = BinaryPrimitives.ReadInt32BigEndian(_buffer.AsSpan(_start + 1));
         if (length is < 4 or > MaxMessage)
         {
-            throw new FormatException($"a message of {length} bytes: whoever answers does not speak PostgreSQL's protocol");
+            throw new FormatException($"invalid message length {length}: the server does not use the PostgreSQL protocol");
         }
 
         await FillAsync(1 + length, cancellationToken);
@@ -444,6 +441,6 @@ internal sealed class WireConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>A connection under TLS that did not come to its login.</summary>
+    /// <summary>A TLS connection failed before the login completed.</summary>
     private sealed class TlsException(Exception cause) : Exception(cause.InnerException?.Message ?? cause.Message, cause);
 }

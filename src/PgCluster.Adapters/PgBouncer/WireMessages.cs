@@ -5,7 +5,7 @@ using System.Text;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <summary>The bytes of the protocol's messages, written and read.</summary>
+/// <summary>Encodes and decodes protocol messages.</summary>
 internal static class WireMessages
 {
     public static void WriteMessage(ArrayBufferWriter<byte> writer, byte type, ReadOnlySpan<byte> body)
@@ -85,7 +85,7 @@ internal static class WireMessages
         var length = body.IndexOf((byte)0);
         if (length < 0)
         {
-            throw new FormatException("a string of the server's message has no end");
+            throw new FormatException("the server's message contains an unterminated string");
         }
 
         used = length + 1;
@@ -94,7 +94,7 @@ internal static class WireMessages
 
     public static byte[] Md5Password(string user, string password, ReadOnlySpan<byte> salt)
     {
-        // The protocol's own scheme; nothing of ours relies on MD5.
+        // The protocol requires MD5 here. Nothing else in PgCluster relies on it.
 #pragma warning disable CA5351
         var inner = Encoding.ASCII.GetBytes(Convert.ToHexStringLower(MD5.HashData(Encoding.UTF8.GetBytes(password + user))));
         var outer = Convert.ToHexStringLower(MD5.HashData([.. inner, .. salt]));
@@ -107,7 +107,7 @@ internal static class WireMessages
         var offered = Encoding.UTF8.GetString(mechanisms).Split('\0', StringSplitOptions.RemoveEmptyEntries);
         if (!offered.Contains(ScramExchange.Mechanism, StringComparer.Ordinal))
         {
-            throw new FormatException($"the server offers {string.Join(", ", offered)}, none of which is supported");
+            throw new FormatException($"the server offers only unsupported SASL mechanisms: {string.Join(", ", offered)}");
         }
 
         var first = Encoding.UTF8.GetBytes(scram.ClientFirst());

@@ -37,7 +37,7 @@ internal sealed class BaseBackup(
         _places = CopyPlace.Find(dataDirectory, tablespaces);
         if (CopyObstacle.Of(_places) is { } obstacle)
         {
-            throw new PgClusterException(Reason.PreflightFailed, $"The node cannot be copied anew from {link.Upstream.Name}: {obstacle}.");
+            throw new PgClusterException(Reason.PreflightFailed, $"cannot reinitialize the node from {link.Upstream.Name}: {obstacle}");
         }
 
         await tools.EndLeftoversAsync(cancellationToken);

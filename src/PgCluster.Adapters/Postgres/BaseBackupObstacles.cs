@@ -46,8 +46,9 @@ internal sealed class BaseBackupObstacles(ServerInstance server)
         var file = server.FindConfigFile();
         var obstacle = server.Options.UpstreamElsewhere || server.Swap().IsCutShort ? null
             : file.Length == 0
-                ? $"a base backup brings no postgresql.conf, and this host has none for {server.Options.DataDirectory}: {Remedy}"
-            : await server.Trial().FindObstacleOfNewAsync(cancellationToken) is { } why ? $"in {file}, {why}: correct it, or {Remedy}"
+                ? $"this host has no postgresql.conf for {server.Options.DataDirectory}, and the base backup will not contain one; {Remedy}"
+            : await server.Trial().FindObstacleOfNewAsync(cancellationToken) is { } why
+                ? $"{file} cannot be used: {why}; correct the file, or {Remedy}"
             : null;
         _hasConfigurationObstacle = obstacle is not null;
         return obstacle;

@@ -36,7 +36,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"Cannot read '{path}': {e.Message}", e);
+            throw new PgClusterException(Reason.PostgresUnavailable, $"could not read '{path}': {e.Message}", e);
         }
 
         if (TryParse(bytes) is { } control)
@@ -88,7 +88,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
 
         string Field(string name) => fields.TryGetValue(name, out var value)
             ? value
-            : throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says nothing of '{name}'.");
+            : throw new PgClusterException(Reason.PostgresUnavailable, $"the output of pg_controldata has no field '{name}'");
 
         T Number<T>(string name, Func<string, T> parse)
         {
@@ -99,7 +99,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             catch (Exception e) when (e is FormatException or OverflowException)
             {
                 throw new PgClusterException(
-                    Reason.PostgresUnavailable, $"pg_controldata says '{Field(name)}' of '{name}', which is no number.", e);
+                    Reason.PostgresUnavailable, $"pg_controldata reports '{Field(name)}' for '{name}', which is not a number", e);
             }
         }
 
@@ -113,7 +113,8 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
                 "in crash recovery" => ControlState.InCrashRecovery,
                 "in archive recovery" => ControlState.InArchiveRecovery,
                 "in production" => ControlState.InProduction,
-                var other => throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says the state is '{other}'."),
+                var other =>
+                    throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata reports the unknown cluster state '{other}'"),
             },
             Number("Database system identifier", value => ulong.Parse(value, CultureInfo.InvariantCulture)),
             Number("Latest checkpoint location", Lsn.Parse),
@@ -186,7 +187,7 @@ internal sealed record ControlData(
             .ToDictionary(pairs => pairs.Key, pairs => pairs.First()[1].Trim(), StringComparer.Ordinal);
         string Field(string name) => fields.TryGetValue(name, out var value)
             ? value
-            : throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says nothing of '{name}'.");
+            : throw new PgClusterException(Reason.PostgresUnavailable, $"the output of pg_controldata has no field '{name}'");
         int Number(string name) => int.Parse(Field(name), CultureInfo.InvariantCulture);
         return new ControlData(
             control,

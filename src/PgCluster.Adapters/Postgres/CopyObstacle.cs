@@ -4,8 +4,8 @@ namespace PgCluster.Adapters.Postgres;
 internal static class CopyObstacle
 {
     internal const string Unreadable =
-        "the server cannot read lost+found in its data directory, at which pg_basebackup and pg_rewind fail: "
-            + "give that directory to the server's user";
+        "PostgreSQL cannot read lost+found in its data directory, so pg_basebackup and pg_rewind would fail; "
+            + "chown that directory to the PostgreSQL user";
 
     /// <summary>What a node knows by itself, against a copy to it or from it.</summary>
     internal static string? OfNode(string dataDirectory)
@@ -19,30 +19,31 @@ internal static class CopyObstacle
     /// <summary>What stands against a copy to these places, of which the data directory is the first.</summary>
     internal static string? Of(IReadOnlyList<CopyPlace> places) => places
         .Select(place => MountPoints.FindMissing(place.Location) is { } missing
-            ? $"the file system of '{missing}' is not mounted, and a copy would lie below it: mount it"
+            ? $"the file system '{missing}' is not mounted, and the base backup would be written under its mount point; mount it first"
             : place.Link.Length == 0 ? OfData(place.Location)
             : OfLinked(place, places[0].Location))
         .FirstOrDefault(obstacle => obstacle is not null);
 
     private static string? OfData(string data) =>
         MountPoints.Within(data).FirstOrDefault(point => point is not ("" or CopyPlace.Wal)) is { } point
-            ? $"'{point}' in its data directory is a mount point: mount it outside of '{data}'"
+            ? $"'{point}' in the data directory is a mount point; mount that file system outside '{data}'"
             : !Directory.Exists(data) && Directory.Exists(Path.GetDirectoryName(data)) && !new OutsideFiles(data).ParentIsWritable
-                ? $"its data directory is missing, and the agent cannot create it: install -d -o postgres -g postgres -m 700 '{data}'"
+                ? $"the data directory is missing, and the agent cannot create it; run install -d -o postgres -g postgres -m 700 '{data}'"
             : null;
 
     private static string? OfLinked(CopyPlace place, string data)
     {
         var link = Path.Combine(data, place.Link);
-        var what = $"the directory of {(place.IsTablespace ? "a tablespace" : "its WAL")}, '{place.Location}',";
+        var what = $"the {(place.IsTablespace ? "tablespace" : "WAL")} directory '{place.Location}'";
         return place.Location != link && place.Location.StartsWith(data + "/", StringComparison.Ordinal)
-            ? $"{what} lies inside the data directory: move it out, and let {place.Link} lead there"
-            : !Directory.Exists(place.Location) ? $"{what} is missing: make it, for the server's user"
-            : OsAccount.OwnerOf(place.Location) != ServersUser(data) ? $"{what} belongs to another user: give it to the server's"
+            ? $"{what} is inside the data directory; move it out, and point the symbolic link {place.Link} to it"
+            : !Directory.Exists(place.Location) ? $"{what} is missing; create it, owned by the PostgreSQL user"
+            : OsAccount.OwnerOf(place.Location) != ServersUser(data) ? $"{what} belongs to another user; chown it to the PostgreSQL user"
             : !Path.Exists(link) && Directory.EnumerateDirectories(place.Location, "PG_*").Any()
-                ? $"{what} has files of a server, and nothing shows that they are this node's: empty it if they are"
+                ? $"{what} contains PostgreSQL files that may belong to another server; empty it if they belong to this node"
             : OtherUser(place, data) is { } other
-                ? $"{what} is also that of the server in '{other}': let {place.Link} lead to an empty directory of this node's own"
+                ? $"{what} is also used by the server in '{other}'; point the symbolic link {place.Link} to an empty directory that only "
+                    + $"this node uses"
             : null;
     }
 

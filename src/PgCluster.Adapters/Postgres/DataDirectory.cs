@@ -28,7 +28,7 @@ internal sealed class DataDirectory(string node, string path) : IDataDirectory
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
             throw new PgClusterException(
-                Reason.PostgresUnavailable, $"The WAL of {node} in {Wal} cannot be read: {e.Message}", e) { Target = node };
+                Reason.PostgresUnavailable, $"could not read the WAL of {node} in {Wal}: {e.Message}", e) { Target = node };
         }
     }
 
@@ -76,7 +76,7 @@ internal sealed class DataDirectory(string node, string path) : IDataDirectory
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
         {
-            return $"a write to {directory} failed: {e.Message}";
+            return $"could not write to {directory}: {e.Message}";
         }
     }
 

@@ -11,7 +11,8 @@ internal sealed class DeposedMark(string dataDirectory)
 {
     // Its first line is a stored format.
     private const string Heading = "# PgCluster: deposed primary\n";
-    private const string Text = Heading + "# Another node may have taken over. The agent removes this file if this node leads again.\n";
+    private const string Text = Heading
+        + "# Another node may have been promoted. The agent removes this file if this node becomes the leader again.\n";
     private const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     private readonly string _file = Path.Combine(dataDirectory, "standby.signal");

@@ -49,7 +49,8 @@ internal sealed class FallbackConfiguration(string dataDirectory, OsAccount? own
     /// <summary>The running server keeps its config_file until it restarts, so that file includes the user's.</summary>
     internal void Include(string configFile)
     {
-        var conf = PostgresAutoConf.Parse("# Written by PgCluster. Edit the included file. The next restart removes this one.\n");
+        var conf = PostgresAutoConf.Parse(
+            "# Written by PgCluster. Edit the included file instead. This file is removed at the next restart.\n");
         conf.Set("include", configFile);
         DurableFile.Write(File, conf.ToString(), Mode, owner);
     }

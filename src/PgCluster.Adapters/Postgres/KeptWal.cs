@@ -25,7 +25,7 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
             if (fitting.Count < files.Count && options.KeepWalLimit > 0)
             {
                 PostgresLog.WalNotKept(logger, options.NodeName, string.Create(
-                    CultureInfo.InvariantCulture, $"only {fitting.Count} of {files.Count} files fit into rejoin.keep_wal_limit"));
+                    CultureInfo.InvariantCulture, $"only {fitting.Count} of {files.Count} files fit within rejoin.keep_wal_limit"));
             }
 
             if (fitting.Count == 0)

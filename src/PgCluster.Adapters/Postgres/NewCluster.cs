@@ -57,11 +57,12 @@ internal sealed class NewCluster
             }
 
             var conf = Path.Combine(Made, "postgresql.conf");
-            var own = $"\n# What the cluster needs: the last word on a setting counts.\n{string.Join('\n', order.Settings)}\n";
+            var own =
+                $"\n# Settings that PgCluster needs. They override earlier lines in this file.\n{string.Join('\n', order.Settings)}\n";
             DurableFile.Write(conf, await File.ReadAllTextAsync(conf, cancellationToken) + own, PrivateFile, _owner);
             DurableFile.Write(
                 Path.Combine(Made, "pg_hba.conf"),
-                $"# Made with the cluster, for its nodes and poolers. Add a line for each host that applications come from.\n"
+                $"# Created by PgCluster for the nodes and poolers. Add a line for each host that applications connect from.\n"
                     + $"{string.Join('\n', order.Access)}\n",
                 PrivateFile, _owner);
         }

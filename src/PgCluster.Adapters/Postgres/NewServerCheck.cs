@@ -68,14 +68,14 @@ internal sealed class NewServerCheck(ServerInstance server)
     {
         var directory = DataDirectoryProcesses.RealPath(server.Options.DataDirectory);
         return Path.GetDirectoryName(directory) is not { } parent || !Directory.Exists(parent)
-            ? $"the directory around {directory} is missing"
+            ? $"the parent directory of {directory} does not exist"
             : MountPoints.FindMissing(directory) is { } missing
-                ? $"the file system of '{missing}' is not mounted, and the server would lie below it: mount it"
+                ? $"the file system '{missing}' is not mounted, and the data directory would be created under its mount point; "
+                    + $"mount it first"
             : OsAccount.IsRoot && server.Owner is null
-                ? $"{directory}, or the directory around it, belongs to root, and PostgreSQL does not run as root: "
-                    + $"give it to the server's user"
+                ? $"{directory} or its parent belongs to root, and PostgreSQL cannot run as root; chown it to the PostgreSQL user"
             : Directory.Exists(directory) && !WriteAccess.IsGranted(directory, server.Owner) && CopyPlace.OfData(directory).Stays
-                ? $"the server's user cannot write to {directory}: make that user its owner"
+                ? $"the PostgreSQL user cannot write to {directory}; chown it to that user"
             : CopyObstacle.OfNode(directory);
     }
 
@@ -88,12 +88,12 @@ internal sealed class NewServerCheck(ServerInstance server)
 
         if (PasswordFile.IsOpenToOthers(server.Options.PassFile))
         {
-            return $"{server.Options.PassFile} may be read by others than its owner: PostgreSQL leaves it alone until its mode is 0600";
+            return $"{server.Options.PassFile} has group or world access, so PostgreSQL ignores it; set its mode to 0600";
         }
 
         var lines = File.ReadAllLines(server.Options.PassFile);
         return OsAccount.IsRoot && server.Owner is { } owner && OsAccount.OwnerOf(server.Options.PassFile) != owner.UserId
-            ? $"{server.Options.PassFile} does not belong to the server's user, which has to read it"
+            ? $"{server.Options.PassFile} must belong to the PostgreSQL user, because the server reads it"
             : PasswordOf(lines, server.Options.User) is not { Length: > 0 }
                 ? $"{server.Options.PassFile} has no password for {server.Options.User} at "
                     + $"{server.Options.Host}:{Text(server.Options.Port)}"

@@ -39,7 +39,8 @@ internal sealed class PgRewind(
             if (await PostgresConnection.ScalarAsync(connection, "SELECT pg_is_in_recovery()", cancellationToken) == "True")
             {
                 throw new PgClusterException(
-                    Reason.PostgresUnavailable, $"{link.Upstream.Name} is a standby: a rewind needs a primary as its source.");
+                    Reason.PostgresUnavailable,
+                    $"cannot rewind from {link.Upstream.Name}: it is a standby, and the source must be a primary");
             }
 
             await PostgresConnection.ScalarAsync(connection, "CHECKPOINT", cancellationToken);
@@ -189,8 +190,8 @@ internal sealed class PgRewind(
         {
             throw new PgClusterException(
                 Reason.PostgresUnavailable,
-                $"A rewind of '{dataDirectory}' was cut short, and {link.Upstream.Name} does not continue the timeline it was to follow "
-                    + $"then: it has to be cloned.");
+                $"an earlier rewind of '{dataDirectory}' was interrupted, and the timeline of {link.Upstream.Name} does not descend from "
+                    + $"that rewind's source; reinitialize the node with Repair-PgClusterNode");
         }
     }
 

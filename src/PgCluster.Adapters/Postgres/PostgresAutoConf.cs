@@ -40,7 +40,7 @@ internal sealed class PostgresAutoConf
     {
         if (value.AsSpan().ContainsAny('\n', '\r', '\0'))
         {
-            throw new ArgumentException($"The value of {name} has a line break.", nameof(value));
+            throw new ArgumentException($"the value of {name} contains a line break", nameof(value));
         }
 
         if (Get(name) == value)

@@ -73,7 +73,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
             ?? PasswordFile.Lookup(passFile ?? options.PassFile, options.Host, options.Port, options.Database, options.User)
             ?? throw new NpgsqlException(string.Create(
                 CultureInfo.InvariantCulture,
-                $"No password was found for {options.Host}:{options.Port}:{options.Database}:{options.User}; add it to the password file"));
+                $"no password was found for {options.Host}:{options.Port}:{options.Database}:{options.User}; add it to the password file"));
     }
 
     /// <summary>Closes pooled connections: after a stop none of them leads anywhere.</summary>
@@ -95,7 +95,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
             throw new TimeoutException(
-                string.Create(CultureInfo.InvariantCulture, $"no connection within {_options.ConnectTimeout.TotalSeconds:0.###} s"), e);
+                string.Create(CultureInfo.InvariantCulture, $"could not connect within {_options.ConnectTimeout.TotalSeconds:0.###} s"), e);
         }
     }
 
@@ -112,7 +112,8 @@ internal sealed class PostgresConnection : IAsyncDisposable
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new TimeoutException(string.Create(CultureInfo.InvariantCulture, $"no answer within {timeout.TotalSeconds:0.###} s"), e);
+            throw new TimeoutException(
+                string.Create(CultureInfo.InvariantCulture, $"no response within {timeout.TotalSeconds:0.###} s"), e);
         }
     }
 

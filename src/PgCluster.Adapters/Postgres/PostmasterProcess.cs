@@ -138,7 +138,7 @@ internal sealed class PostmasterProcess(
                 {
                     throw server.Unavailable(string.Create(
                         CultureInfo.InvariantCulture,
-                        $"listens on port {file.Port}, but the cluster's configuration says {server.Options.Port}"));
+                        $"listens on port {file.Port}, but the node's port in the PgCluster configuration is {server.Options.Port}"));
                 }
 
                 try
@@ -149,7 +149,7 @@ internal sealed class PostmasterProcess(
                 catch (PostgresException e) when (e.SqlState != PostgresErrorCodes.CannotConnectNow)
                 {
                     // A wrong password or a missing database does not get better by waiting.
-                    throw server.Unavailable("started but refuses the agent's connection", e);
+                    throw server.Unavailable("started, but refused the agent's connection", e);
                 }
                 catch (Exception e) when (e is NpgsqlException or TimeoutException)
                 {
@@ -170,7 +170,8 @@ internal sealed class PostmasterProcess(
         if (server.Rewinding().Phase is { } phase and not RewindPhase.None)
         {
             throw server.Unavailable(
-                $"must not be started: a rewind of its data directory did not come to its end ({phase}). Rewind it again, or clone it");
+                $"cannot be started: a rewind of its data directory did not finish (phase {phase}); run Repair-PgClusterNode to rewind or "
+                    + $"reinitialize it");
         }
 
         LetGoOfListeners();
@@ -250,7 +251,7 @@ internal sealed class PostmasterProcess(
         PostgresLog.DiedStarting(server.Logger, server.Options.NodeName, log);
         return server.Unavailable(string.Create(
             CultureInfo.InvariantCulture,
-            $"ended while it was starting (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\n"
-                + $"Its log is {server.Options.LogFile}"));
+            $"exited during startup (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\n"
+                + $"The server log is {server.Options.LogFile}"));
     }
 }

@@ -90,7 +90,7 @@ internal static class ProbeQuery
         var end = wal.FindEnd(
             document.RootElement.GetProperty("unreplayed"), status.Timeline, status.ReplayLsn ?? Lsn.Zero, cancellationToken);
         return end > status.Lsn
-            ? status with { Lsn = end, Evidence = $"{status.Evidence}, has WAL up to {end} from before its start" }
+            ? status with { Lsn = end, Evidence = $"{status.Evidence}, has WAL on disk up to {end} that it received before its last start" }
             : status;
     }
 
@@ -175,7 +175,7 @@ internal static class ProbeQuery
                     $"streams from {upstream ?? "a Unix socket"} on timeline {timeline}, received {position}, replayed {replayed}")
                 : string.Create(
                     CultureInfo.InvariantCulture,
-                    $"does not stream (WAL receiver {receiverStatus ?? "not running"}), timeline {timeline}, received {position}, "
+                    $"is not streaming (WAL receiver {receiverStatus ?? "not running"}), timeline {timeline}, received {position}, "
                         + $"replayed {replayed}"),
         };
     }

@@ -39,8 +39,7 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
             Reason.PostgresUnavailable,
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"'{program}' failed on PostgreSQL of {node} with exit code {result.ExitCode}:\n"
-                    + $"{string.Join('\n', lines.TakeLast(QuotedLines))}"))
+                $"'{program}' failed on {node} with exit code {result.ExitCode}:\n{string.Join('\n', lines.TakeLast(QuotedLines))}"))
         {
             Target = node,
         };

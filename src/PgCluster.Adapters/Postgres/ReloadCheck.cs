@@ -48,7 +48,7 @@ internal static class ReloadCheck
             }
             else if (await ReadErrorsAsync(name) is { } errors)
             {
-                return $"ignored the reload that sets {name}: {errors}. Correct the file";
+                return $"ignored the reload that sets {name}: {errors}; correct the configuration file";
             }
             else if (loaded is not null && await AskAsync(Respelled, name, loaded) == "True")
             {
@@ -57,7 +57,7 @@ internal static class ReloadCheck
             else if (time.GetElapsedTime(began) > Timeout)
             {
                 var source = await AskAsync("SELECT source FROM pg_settings WHERE lower(name) = $1", name);
-                return $"keeps its value of {name} (source: {source}) after a reload. The server log has the reason";
+                return $"kept its old value of {name} (source: {source}) after a reload; see the server log";
             }
             else
             {

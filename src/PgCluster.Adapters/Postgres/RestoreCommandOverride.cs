@@ -60,7 +60,7 @@ internal sealed class RestoreCommandOverride(ServerInstance server, ServerSql db
         var changed = conf.RemoveOverride(RestoreCommand, SuspendedRestoreCommand);
         if (changed)
         {
-            PostgresLog.RestoreCommand(server.Logger, server.Options.NodeName, "in force again");
+            PostgresLog.RestoreCommand(server.Logger, server.Options.NodeName, "enabled again");
         }
 
         return changed;

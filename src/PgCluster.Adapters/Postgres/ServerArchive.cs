@@ -191,7 +191,7 @@ internal sealed class ServerArchive(
         {
             var kept = server.Kept().Keep([server.InData(Path.Combine("pg_wal", file))], move: false);
             PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, queue.RecordGap(
-                $"archive_command refuses {file}, and restore_command does not return an identical "
+                $"archive_command fails for {file}, and restore_command does not return an identical "
                     + $"file{(kept is null ? "" : $"; a copy is in {kept}")}"));
         }
 

@@ -57,7 +57,7 @@ internal sealed class ServerInspection(
             {
                 // An error in the files is reported once.
                 NextStart = errors.Count > 0 && start is { Obstacles.Count: > 0 }
-                    ? start with { Obstacles = [], Unread = "its configuration files have an error" }
+                    ? start with { Obstacles = [], Unread = "the PostgreSQL configuration files contain an error" }
                     : start,
             };
         }

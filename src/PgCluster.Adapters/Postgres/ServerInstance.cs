@@ -93,7 +93,7 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
     internal long ElapsedMs(long began) => (long)Time.GetElapsedTime(began).TotalMilliseconds;
 
     internal PgClusterException Unavailable(string what, Exception? cause = null) =>
-        new(Reason.PostgresUnavailable, $"PostgreSQL of {Options.NodeName} {what}{(cause is null ? "." : $": {Describe(cause)}")}", cause)
+        new(Reason.PostgresUnavailable, $"PostgreSQL on {Options.NodeName} {what}{(cause is null ? "" : $": {Describe(cause)}")}", cause)
         {
             Target = Options.NodeName,
         };

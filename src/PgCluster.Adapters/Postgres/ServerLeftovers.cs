@@ -30,8 +30,8 @@ internal sealed class ServerLeftovers(ServerInstance server, ServerSettings sett
             {
                 throw server.Unavailable(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"cannot be started: its postmaster {file.Pid} is dead, but its parent, process {stat.ParentPid}, has not taken notice "
-                        + $"for {server.Options.LeftoverTimeout.TotalSeconds:0.###} s, and until then PostgreSQL takes it for alive"));
+                    $"cannot be started: the old postmaster {file.Pid} is a zombie, and its parent process {stat.ParentPid} did not reap "
+                        + $"it within {server.Options.LeftoverTimeout.TotalSeconds:0.###} s"));
             }
 
             await Task.Delay(LeftoverPoll, server.Time, cancellationToken);
@@ -77,7 +77,7 @@ internal sealed class ServerLeftovers(ServerInstance server, ServerSettings sett
             if (server.Time.GetElapsedTime(began) > server.Options.LeftoverTimeout)
             {
                 var pids = string.Join(", ", left.Select(process => process.Pid.ToString(CultureInfo.InvariantCulture)));
-                throw server.Unavailable($"has no postmaster, but processes of it still run: {pids}");
+                throw server.Unavailable($"has no postmaster, but these server processes are still running: {pids}");
             }
 
             await Task.Delay(LeftoverPoll, server.Time, cancellationToken);

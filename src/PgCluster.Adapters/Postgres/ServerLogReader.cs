@@ -41,13 +41,13 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
                     if (lines.Count > MostLines)
                     {
                         lines.Dequeue();
-                        Notes.Add($"only PostgreSQL's newest {MostLines} lines are shown; ask for a shorter time");
+                        Notes.Add($"only the newest {MostLines} lines of the PostgreSQL log are shown; request a shorter period");
                     }
                 }
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException)
             {
-                Notes.Add($"PostgreSQL's log cannot be read ({e.Message}); nodes.log_file says where it is");
+                Notes.Add($"could not read the PostgreSQL log ({e.Message}); check nodes.log_file");
             }
         }
 
@@ -72,7 +72,9 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
         }
         else if (named is not ("UTC" or "GMT") && named != zone.StandardName && named != zone.DaylightName)
         {
-            Notes.Add($"PostgreSQL's times are taken for those of the host's zone, {zone.Id}; log_timezone = 'UTC' leaves no doubt");
+            Notes.Add(
+                $"times in the PostgreSQL log are assumed to be in the host's time zone, {zone.Id}; "
+                + "set log_timezone = 'UTC' to avoid ambiguity");
         }
 
         // Errors quote users' data; the server's own messages quote names of files, roles and slots.
@@ -106,11 +108,12 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
 
         if (first > since)
         {
-            Notes.Add($"{(length > MostBytes ? $"what is read of {file}, its last {MostBytes >> 20} MiB," : file)} begins at {first:u}");
+            Notes.Add($"{(length > MostBytes ? $"only the last {MostBytes >> 20} MiB of {file} were read; that part" : file)} "
+                + $"begins at {first:u}");
         }
         else if (first is null && length > 0)
         {
-            Notes.Add($"{file} has no line to show; log_line_prefix has to begin with %m or %t, and lc_messages be English");
+            Notes.Add($"{file} has no recognizable log lines; log_line_prefix must begin with %m or %t, and lc_messages must be English");
         }
     }
 

@@ -91,7 +91,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
         catch (Exception e) when (IsSilence(e))
         {
             throw new PgClusterException(
-                Reason.PostgresUnavailable, $"the server of {node.Name} does not answer SQL from here: {e.Message}",
+                Reason.PostgresUnavailable, $"could not query PostgreSQL on {node.Name} from this machine: {e.Message}",
                 e) { Target = node.Name };
         }
     }

@@ -21,7 +21,7 @@ internal sealed class ServerPromotion(
         try
         {
             await restart.LeaveArchiveAsync(onlyIfHanging: false, cancellationToken);
-            var postmaster = tracker.Find() ?? throw server.Unavailable("cannot be promoted: it does not run");
+            var postmaster = tracker.Find() ?? throw server.Unavailable("cannot be promoted: it is not running");
             await using (var connection = await db.OpenAsync(cancellationToken))
             {
                 var wasStandby = await PostgresConnection.ScalarAsync(connection, IsStandby, cancellationToken) == "True";
@@ -36,7 +36,7 @@ internal sealed class ServerPromotion(
                     if (!postmaster.Signal(UnixSignal.User1))
                     {
                         File.Delete(file);
-                        throw server.Unavailable("cannot be promoted: its postmaster is gone");
+                        throw server.Unavailable("cannot be promoted: the postmaster has exited");
                     }
 
                     var looked = server.Time.GetTimestamp();
@@ -78,7 +78,7 @@ internal sealed class ServerPromotion(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw server.Unavailable("cannot be promoted: its pg_wal takes no history file", e);
+            throw server.Unavailable("cannot be promoted: could not write a timeline history file to pg_wal", e);
         }
     }
 
@@ -107,7 +107,7 @@ internal sealed class ServerPromotion(
 
         return server.Time.GetElapsedTime(stuck.Since) < server.Options.LeftoverTimeout ? stuck : throw server.Unavailable(string.Create(
             CultureInfo.InvariantCulture,
-            $"cannot be promoted: its replay has waited at {stuck.Replayed} for {server.Options.LeftoverTimeout.TotalSeconds:0.###} s for "
-                + $"sessions that do not end"));
+            $"cannot be promoted: WAL replay has been blocked at {stuck.Replayed} for {server.Options.LeftoverTimeout.TotalSeconds:0.###} "
+                + $"s by sessions that could not be terminated"));
     }
 }

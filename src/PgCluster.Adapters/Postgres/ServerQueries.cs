@@ -47,7 +47,7 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
             }
             catch (Exception e) when (e is NpgsqlException or TimeoutException)
             {
-                throw server.Unavailable($"does not say where database {database} points to", e);
+                throw server.Unavailable($"did not return the cutover state of database {database}", e);
             }
         }
     }

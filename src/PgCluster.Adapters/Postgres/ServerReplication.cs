@@ -42,7 +42,7 @@ internal sealed class ServerReplication(
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
-            throw server.Unavailable($"stopped answering while it was pointed to {upstream.Name}", e);
+            throw server.Unavailable($"stopped responding while it was being configured to replicate from {upstream.Name}", e);
         }
 
         // A standby that streams may be confirming commits.
@@ -53,7 +53,7 @@ internal sealed class ServerReplication(
     public async Task<DetachedStandby> DetachFromUpstreamAsync(CancellationToken cancellationToken)
     {
         var began = server.Time.GetTimestamp();
-        _ = tracker.Find() ?? throw server.Unavailable("cannot be detached from its upstream: it does not run");
+        _ = tracker.Find() ?? throw server.Unavailable("cannot be detached from its upstream server: it is not running");
         try
         {
             await WriteDetachmentAsync(cancellationToken);
@@ -67,7 +67,7 @@ internal sealed class ServerReplication(
             {
                 var look = await StandbySnapshot.TakeAsync(connection, cancellationToken);
                 var standby = await UpstreamDetachment.WaitAsync(connection, look, server.Time, cancellationToken)
-                    ?? throw server.Unavailable("could not be detached from its upstream: it stopped being a standby");
+                    ?? throw server.Unavailable("could not be detached from its upstream server: it is no longer a standby");
                 if (await unreplayed.FindEndAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken) is { } end)
                 {
                     standby = standby with { ReceivedLsn = end };
@@ -82,7 +82,7 @@ internal sealed class ServerReplication(
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException)
         {
-            throw server.Unavailable("could not be detached from its upstream", e);
+            throw server.Unavailable("could not be detached from its upstream server", e);
         }
     }
 
@@ -98,7 +98,7 @@ internal sealed class ServerReplication(
                         connection, "SELECT pg_last_wal_replay_lsn()::text", cancellationToken);
                     if (!Lsn.TryParse(text, out var replayed))
                     {
-                        throw server.Unavailable("replays nothing: it is not a standby");
+                        throw server.Unavailable("is not replaying WAL: it is not a standby");
                     }
 
                     // A record that begins at lsn has been replayed when the position is behind that point, not at it.
@@ -113,7 +113,7 @@ internal sealed class ServerReplication(
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
-            throw server.Unavailable($"did not answer while waiting for the replay of {lsn}", e);
+            throw server.Unavailable($"stopped responding before it had replayed WAL up to {lsn}", e);
         }
     }
 
@@ -130,7 +130,7 @@ internal sealed class ServerReplication(
         {
             throw server.Unavailable(string.Create(
                 CultureInfo.InvariantCulture,
-                $"runs as a primary (postmaster {primary.Pid}), so it cannot replicate from {upstream.Name}: stop it first"));
+                $"is running as a primary (postmaster {primary.Pid}) and cannot replicate from {upstream.Name}; stop it first"));
         }
 
         var changed = settings.Edit_NeedsGate(conf => upstreamConfig.SetUpstream(conf, upstream, inForce));
@@ -161,7 +161,7 @@ internal sealed class ServerReplication(
         var look = await StandbySnapshot.TakeAsync(connection, cancellationToken);
         if (look.StartupPid == 0)
         {
-            throw server.Unavailable("cannot be detached from its upstream: it is no standby");
+            throw server.Unavailable("cannot be detached from its upstream server: it is not a standby");
         }
 
         var restores =

@@ -69,7 +69,7 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
 
             if (conf.Changed.FirstOrDefault(name => !AgentSettings.MayWrite(name)) is { } foreign)
             {
-                throw new PgClusterException(Reason.InvalidArgument, $"The agent does not manage the setting {foreign}.")
+                throw new PgClusterException(Reason.InvalidArgument, $"the agent does not manage the setting {foreign}")
                 {
                     Target = server.Options.NodeName,
                 };

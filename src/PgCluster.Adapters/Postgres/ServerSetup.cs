@@ -21,7 +21,7 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
             RefuseUnlessRoom(made);
             if ((await newServer.RunAsync(cancellationToken)).Obstacle is { } obstacle)
             {
-                throw new PgClusterException(Reason.PreflightFailed, $"No server can be made on {server.Options.NodeName}: {obstacle}")
+                throw new PgClusterException(Reason.PreflightFailed, $"cannot create a server on {server.Options.NodeName}: {obstacle}")
                 {
                     Target = server.Options.NodeName
                 };
@@ -30,7 +30,7 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
             if (MountPoints.Contains(server.InData(CopyPlace.Wal)))
             {
                 throw server.Unavailable(
-                    $"cannot be created, because {server.InData(CopyPlace.Wal)} is a mount point: mount that file system elsewhere");
+                    $"cannot be initialized, because {server.InData(CopyPlace.Wal)} is a mount point; mount that file system elsewhere");
             }
 
             await made.MakeAsync(
@@ -42,7 +42,7 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw server.Unavailable("could not be made", e);
+            throw server.Unavailable("could not be initialized", e);
         }
     }
 
@@ -55,7 +55,7 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
             if (!made.IsOf(operation))
             {
                 throw new PgClusterException(
-                    Reason.PlanStale, $"nothing lies ready on {server.Options.NodeName} that was made for operation {operation}")
+                    Reason.PlanStale, $"{server.Options.NodeName} has no prepared data directory for operation {operation}")
                 {
                     Target = server.Options.NodeName
                 };
@@ -67,7 +67,7 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"the new server of {server.Options.NodeName} could not be put in place: {e.Message}",
+                Reason.PlanStale, $"could not move the new data directory of {server.Options.NodeName} into place: {e.Message}",
                 e) { Target = server.Options.NodeName };
         }
     }
@@ -89,7 +89,7 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw server.Unavailable("has something beside its data directory that could not be removed", e);
+            throw server.Unavailable("has a temporary data directory that could not be removed", e);
         }
     }
 

@@ -64,7 +64,8 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
         {
             throw server.Unavailable(string.Create(
                 CultureInfo.InvariantCulture,
-                $"did not mark the logical slot {slot} within {MarkBudget.TotalSeconds:0} s: its consumer does not let go of it"));
+                $"could not enable failover for logical slot {slot} within {MarkBudget.TotalSeconds:0} s: "
+                    + $"its consumer did not release the slot"));
         }
     }
 

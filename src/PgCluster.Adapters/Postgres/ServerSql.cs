@@ -28,7 +28,7 @@ internal sealed class ServerSql(ServerInstance server, PostmasterTracker tracker
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
-            throw server.Unavailable("does not answer", e);
+            throw server.Unavailable("is not responding", e);
         }
     }
 

@@ -31,7 +31,7 @@ internal sealed class ServerStatusReader(
                 PostmasterPid = postmaster.Pid,
                 ShuttingDown = PostmasterFile.Read(server.Options.DataDirectory) is { Status: "stopping" },
                 Evidence = string.Create(
-                    CultureInfo.InvariantCulture, $"postmaster {postmaster.Pid} runs, but this node is no longer the primary"),
+                    CultureInfo.InvariantCulture, $"postmaster {postmaster.Pid} is running, but this node is no longer the primary"),
             };
         }
 
@@ -68,7 +68,7 @@ internal sealed class ServerStatusReader(
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             // Not by its replay alone: an election would take what it has acknowledged for lost.
-            throw server.Unavailable("does not tell how much WAL it has", e);
+            throw server.Unavailable("could not determine the end of its WAL", e);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or JsonException && !cancellationToken.IsCancellationRequested)
         {
@@ -110,13 +110,13 @@ internal sealed class ServerStatusReader(
                 SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
                 ServerVersion = PostgresBinaries.ReadMajor(server.Options.DataDirectory)?.ToString(CultureInfo.InvariantCulture),
                 Evidence = isFreshBackup
-                    ? "no postmaster runs; the data directory is a base backup that was not started yet"
-                    : $"no postmaster runs; pg_control says {control.State}, checkpoint {control.CheckpointLsn}",
+                    ? "PostgreSQL is not running; the data directory is a base backup that has never been started"
+                    : $"PostgreSQL is not running; pg_control has state {control.State} and checkpoint {control.CheckpointLsn}",
             };
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)
         {
-            status = LookAtDirectory(status with { Evidence = $"no postmaster runs; {e.Message}" });
+            status = LookAtDirectory(status with { Evidence = $"PostgreSQL is not running; {e.Message}" });
         }
 
         try
@@ -140,26 +140,26 @@ internal sealed class ServerStatusReader(
                 ? status with
                 {
                     Data = DataDirectoryState.Empty,
-                    Evidence = "a new copy was being put in place when its agent ended, and has to be made again"
+                    Evidence = "the agent stopped while it was moving a base backup into place; a new base backup is needed"
                 }
                 : CopyPlace.OfData(server.Options.DataDirectory).IsEmpty
                 ? status with
                 {
                     Data = DataDirectoryState.Empty,
                     Evidence =
-                        $"there is no server yet: the data directory {server.Options.DataDirectory} is "
+                        $"PostgreSQL is not initialized: the data directory {server.Options.DataDirectory} is "
                             + $"{(Directory.Exists(server.Options.DataDirectory) ? "empty" : "missing")}"
                 }
                 : File.Exists(server.InData(Path.Combine("global", "pg_control"))) ? status
                 : status with
                 {
                     Data = DataDirectoryState.Other,
-                    Evidence = $"the data directory {server.Options.DataDirectory} is not empty, and what is in it is no database cluster"
+                    Evidence = $"the data directory {server.Options.DataDirectory} is not empty, but contains no PostgreSQL cluster"
                 };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return status with { Evidence = $"the data directory {server.Options.DataDirectory} cannot be read: {e.Message}" };
+            return status with { Evidence = $"could not read the data directory {server.Options.DataDirectory}: {e.Message}" };
         }
     }
 
@@ -180,8 +180,8 @@ internal sealed class ServerStatusReader(
                 && (ServerProbe.IsRefusal(cause) || cause is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections }),
             Evidence = string.Create(
                 CultureInfo.InvariantCulture,
-                $"postmaster {postmaster.Pid} runs ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) but does not answer: "
-                    + $"{ServerInstance.Describe(cause)}"),
+                $"postmaster {postmaster.Pid} is running ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) "
+                + $"but not responding: {ServerInstance.Describe(cause)}"),
         };
     }
 }

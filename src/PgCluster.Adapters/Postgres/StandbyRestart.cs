@@ -28,7 +28,7 @@ internal sealed class StandbyRestart(
         var ignored = await settings.FindIgnoredAsync(values, cancellationToken);
         if (ignored is not null && await mayRestart()
             && await settings.TestConfigurationAsync(server.ConfigArguments, cancellationToken) is not null
-            && await TryRestartAsync($"it {ignored}", cancellationToken))
+            && await TryRestartAsync($"PostgreSQL {ignored}", cancellationToken))
         {
             ignored = await settings.FindIgnoredAsync(values, cancellationToken);
         }
@@ -71,7 +71,7 @@ internal sealed class StandbyRestart(
         if (command is { } running)
         {
             var tree = ProcessTree.From(running);
-            if (await TryRestartAsync("restore_command does not return", cancellationToken))
+            if (await TryRestartAsync("restore_command hangs", cancellationToken))
             {
                 foreach (var process in tree)
                 {
@@ -107,7 +107,9 @@ internal sealed class StandbyRestart(
 
         return status with
         {
-            Evidence = $"{status.Evidence}; runs with {server.Fallback.File}, because its configuration has an error: {test.Error}"
+            Evidence =
+                $"{status.Evidence}; running with the fallback configuration {server.Fallback.File}, because the configuration files "
+                    + $"contain an error: {test.Error}"
         };
     }
 

@@ -60,7 +60,7 @@ internal sealed class StandbySource(
             if (status.PostmasterPid == 0)
             {
                 throw server.Unavailable(
-                    $"ended before its new base backup streamed from {upstream.Name}. Its log is {server.Options.LogFile}");
+                    $"exited after the base backup, before it began to stream from {upstream.Name}; see {server.Options.LogFile}");
             }
 
             await Task.Delay(StreamingPoll, server.Time, cancellationToken);
@@ -76,7 +76,7 @@ internal sealed class StandbySource(
         using var gate = await server.EnterGateAsync(cancellationToken);
         if (tracker.Find() is null)
         {
-            throw server.Unavailable("does not run: what a clone left behind may still be needed");
+            throw server.Unavailable("is not running, so the files left over from its reinitialization may still be needed");
         }
 
         await server.Tools().EndLeftoversAsync(cancellationToken);
@@ -91,7 +91,7 @@ internal sealed class StandbySource(
         using var gate = await server.EnterGateAsync(cancellationToken);
         try
         {
-            await RefuseRunning_NeedsGateAsync("cloned", cancellationToken);
+            await RefuseRunning_NeedsGateAsync("reinitialized", cancellationToken);
             server.Swap().TakeBack();
             server.RememberConfigFile();
             var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
@@ -116,7 +116,7 @@ internal sealed class StandbySource(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw server.Unavailable("cannot put its new copy in place", e);
+            throw server.Unavailable("could not move the new base backup into place", e);
         }
     }
 
@@ -165,7 +165,7 @@ internal sealed class StandbySource(
         if (tracker.Find() is { } postmaster)
         {
             throw server.Unavailable(string.Create(
-                CultureInfo.InvariantCulture, $"runs (postmaster {postmaster.Pid}), so it cannot be {what}: stop it first"));
+                CultureInfo.InvariantCulture, $"is running (postmaster {postmaster.Pid}) and cannot be {what}; stop it first"));
         }
 
         await leftovers.ClearAsync(cancellationToken);

@@ -42,7 +42,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
         var (obstacles, differences) = (new List<string>(), new List<string>());
         if (!WriteAccess.CanAppend(options.LogFile, owner))
         {
-            obstacles.Add($"the server's user cannot write its log, {options.LogFile}");
+            obstacles.Add($"the PostgreSQL user cannot write to the log file {options.LogFile}");
         }
 
         try
@@ -62,7 +62,9 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
                 {
                     // Not the values: they may hold a password.
                     differences.AddRange(
-                        next == now ? [] : [$"{name} is set on the server's command line, and differs in its configuration files"]);
+                        next == now
+                            ? []
+                            : [$"{name} is set on the postmaster's command line and has a different value in the configuration files"]);
                 }
                 else if (!Posix.IsSameFile(next, now)
                     && !Posix.IsSameFile(now, new FallbackConfiguration(options.DataDirectory, null).File))
@@ -72,7 +74,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
                 }
             }
 
-            var unread = running.TryGetProperty("data_directory", out _) ? null : $"role {options.User} is no member of pg_monitor";
+            var unread = running.TryGetProperty("data_directory", out _) ? null : $"SQL role {options.User} is not a member of pg_monitor";
             return new(obstacles, differences, unread, null);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or PgClusterException)
@@ -86,13 +88,13 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
     {
         if (!File.Exists(Path.Combine(binDirectory, "postgres")))
         {
-            return $"{binDirectory} (postgres.bin_directory) has no program postgres";
+            return $"{binDirectory} (postgres.bin_directory) does not contain the postgres executable";
         }
 
         var port = await ReadAsync("port", cancellationToken);
         var expected = options.Port.ToString(CultureInfo.InvariantCulture);
         return port.ExitCode != 0 ? ConfigurationCheck.Summarize(port.Error)
-            : port.Output.Trim() != expected ? $"its configuration files set port = {port.Output.Trim()}, but the node's port is {expected}"
+            : port.Output.Trim() != expected ? $"the configuration files set port = {port.Output.Trim()}, but the node's port is {expected}"
             : null;
     }
 
@@ -106,7 +108,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
 
         var addresses = (await ReadAsync("listen_addresses", cancellationToken)).Output.Trim();
         return ListenAddresses.Excludes(addresses, options.Host)
-            ? $"listen_addresses is '{addresses}', so the server could not be reached at {options.Host}"
+            ? $"listen_addresses is '{addresses}', so the server would not be reachable at {options.Host}"
             : null;
     }
 }

@@ -40,7 +40,7 @@ internal sealed class SystemdUnits(string dataDirectory, string? agentUnit, Time
     {
         if (new[] { agentUnit, debianUnit }.FirstOrDefault(name => name is not null && Find(name) is null) is { } missing)
         {
-            return new HostUnits { Unread = $"systemctl show did not describe {missing}" };
+            return new HostUnits { Unread = $"systemctl show returned nothing for {missing}" };
         }
 
         // A server that was started by hand may be in the cgroup of sshd or cron, which take no notice of its end.

@@ -101,11 +101,11 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
-            throw server.Unavailable($"gets no answer from {upstream.Name}", e);
+            throw server.Unavailable($"could not query its upstream server {upstream.Name}", e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw server.Unavailable($"cannot be brought back behind {upstream.Name}", e);
+            throw server.Unavailable($"could not rejoin as a standby of {upstream.Name}", e);
         }
     }
 

@@ -160,7 +160,7 @@ internal sealed class UpstreamLink
         {
             // A role that may not ask gets the same code.
             return e.MessageText.Contains(CopyPlace.LostAndFound, StringComparison.Ordinal)
-                ? $"on {Upstream.Name} {CopyObstacle.Unreadable}"
+                ? $"on {Upstream.Name}, {CopyObstacle.Unreadable}"
                 : null;
         }
     }

@@ -79,7 +79,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             await load.DisposeAsync();
             if (IsOfRoute(e) && !cancellationToken.IsCancellationRequested)
             {
-                throw load.Explain("does not take a commit", e);
+                throw load.Explain("could not commit a test transaction", e);
             }
 
             throw;
@@ -207,7 +207,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             catch (Exception e) when (IsOfRoute(e))
             {
                 _ledger.Fail(
-                    writer, e is OperationCanceledException ? "the commit did not end before the writers were given up on" : Describe(e));
+                    writer, e is OperationCanceledException ? "the commit was still pending when the writers were stopped" : Describe(e));
                 _connections[writer] = null;
                 await CloseAsync(connection);
                 continue;
@@ -273,8 +273,7 @@ internal sealed class WriteLoad : IAsyncDisposable
                     throw Explain(
                         string.Create(
                             CultureInfo.InvariantCulture,
-                            $"did not give the writers' table back within {_options.VerifyTimeout.TotalSeconds:0.###} s, "
-                                + $"so lost commits are not known"),
+                            $"could not read the test table within {_options.VerifyTimeout.TotalSeconds:0.###} s to count lost commits"),
                         last ?? e);
                 }
 
@@ -358,7 +357,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             PostgresErrorCodes.InvalidSchemaName or PostgresErrorCodes.InvalidCatalogName => Reason.InvalidArgument,
             _ => Reason.PostgresUnavailable,
         },
-        $"the clients' route {_uri} {what}: {Describe(cause)}", cause);
+        $"{what} through {_uri}: {Describe(cause)}", cause);
 
     private static bool IsOfRoute(Exception e) =>
         e is NpgsqlException or IOException or SocketException or TimeoutException or OperationCanceledException;

@@ -14,7 +14,7 @@ internal static class WriteLoadRules
 
         if (options.Schema is { Length: 0 } || options.Schema?.Contains('\0', StringComparison.Ordinal) == true)
         {
-            throw Wrong("Schema is empty or holds a NUL character");
+            throw Wrong("Schema is empty or contains a NUL character");
         }
 
         Between(nameof(options.PauseBetweenCommits), options.PauseBetweenCommits, TimeSpan.Zero, TimeSpan.FromMinutes(1), whole: false);
@@ -35,5 +35,6 @@ internal static class WriteLoadRules
         }
     }
 
-    private static PgClusterException Wrong(string what) => new(Reason.InvalidArgument, $"the write gap cannot be measured so: {what}");
+    private static PgClusterException Wrong(string what) =>
+        new(Reason.InvalidArgument, $"invalid option for the write gap measurement: {what}");
 }

@@ -44,6 +44,6 @@ internal static class DetachedProcess
 
         await process.WaitForExitAsync(CancellationToken.None);
         process.Dispose();
-        throw new PgClusterException(Reason.MissingProgram, $"'{command.FileName}' could not be started: {complaint.Trim()}");
+        throw new PgClusterException(Reason.MissingProgram, $"could not start '{command.FileName}': {complaint.Trim()}");
     }
 }

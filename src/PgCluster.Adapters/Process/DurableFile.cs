@@ -67,7 +67,10 @@ internal static class DurableFile
         {
             throw new PgClusterException(
                 Reason.AccessDenied,
-                $"'{path}' is no file that user {owner.UserId} may read, or leads to one: give it to that user.") { Target = path };
+                $"'{path}' (or its link target) does not belong to user {owner.UserId} and is not world-readable; chown it to that user")
+            {
+                Target = path
+            };
         }
 
         using var reader = new StreamReader(stream);

@@ -24,7 +24,7 @@ internal readonly ref partial struct FileRights
         if (SetUser(Ask) != user.UserId)
         {
             Dispose();
-            throw new UnauthorizedAccessException($"This process may not act as user {user.UserId}: run it as that user.");
+            throw new UnauthorizedAccessException($"this process cannot act as user {user.UserId}; run it as that user");
         }
     }
 

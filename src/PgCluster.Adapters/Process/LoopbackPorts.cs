@@ -34,7 +34,7 @@ internal sealed class LoopbackPorts : IDisposable
 
         throw new PgClusterException(
             Reason.PlaygroundFailed,
-            string.Create(CultureInfo.InvariantCulture, $"No TCP port from {First} to {end - 1} is free on 127.0.0.1."));
+            string.Create(CultureInfo.InvariantCulture, $"no TCP port from {First} to {end - 1} is free on 127.0.0.1"));
     }
 
     public void Dispose()

@@ -43,7 +43,7 @@ internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
                 ? false
                 : throw new PgClusterException(
                     Reason.AccessDenied,
-                    string.Create(CultureInfo.InvariantCulture, $"Cannot signal process {Pid}: {Marshal.GetLastPInvokeErrorMessage()}."));
+                    string.Create(CultureInfo.InvariantCulture, $"could not signal process {Pid}: {Marshal.GetLastPInvokeErrorMessage()}"));
         }
         finally
         {

@@ -45,11 +45,11 @@ internal static class ConfigLoader
         }
         catch (UnauthorizedAccessException error)
         {
-            throw Unreadable(path, $"{Environment.UserName} may not read it", error);
+            throw Unreadable(path, $"permission denied for user {Environment.UserName}", error);
         }
         catch (Exception error) when (error is IOException or ArgumentException or NotSupportedException)
         {
-            throw Unreadable(path, $"cannot be read: {error.Message}", error);
+            throw Unreadable(path, $"could not read the file: {error.Message}", error);
         }
     }
 

@@ -50,8 +50,8 @@ internal static partial class TomlReader
         {
             var code = $"{(int)forbidden.Value[0]:X4}";
             throw Error(
-                fileName, PositionAt(text, forbidden.Index), $"the character U+{code}, which no text has",
-                $"text, or \\u{code} in a string");
+                fileName, PositionAt(text, forbidden.Index), $"invalid character U+{code}",
+                $"printable text, or \\u{code} in a string");
         }
 
         DocumentSyntax document;
@@ -85,7 +85,7 @@ internal static partial class TomlReader
             case [0xFE, 0xFF, ..] or [0, not 0, ..]:
                 return Parse(Encoding.BigEndianUnicode.GetString(bytes), fileName);
             case [0x1F, 0x8B, ..] or [(byte)'P', (byte)'K', 3, 4, ..]:
-                throw Error(fileName, new(1, 1), "a compressed file", "the text that is in it");
+                throw Error(fileName, new(1, 1), "the file is compressed", "plain text");
         }
 
         var decoded = new char[bytes.Length];
@@ -93,18 +93,18 @@ internal static partial class TomlReader
         var text = new string(decoded, 0, length).TrimStart(ByteOrderMark);
         return valid == bytes.Length
             ? Parse(text, fileName)
-            : throw Error(fileName, PositionAt(text, text.Length), $"the byte 0x{bytes[valid]:X2} is not UTF-8 here", "a file in UTF-8");
+            : throw Error(fileName, PositionAt(text, text.Length), $"invalid UTF-8 byte 0x{bytes[valid]:X2}", "a file in UTF-8");
     }
 
     internal static PgClusterException Twice(string fileName, SourcePosition position, string key, int firstLine) =>
         Error(
             fileName, position, $"{TomlText.Quote(key)} is defined twice, first in line {firstLine}",
-            "each key and table once, or [[ ]] around every header of an array of tables");
+            "each key and table only once, or [[ ]] around every header of an array of tables");
 
     internal static PgClusterException TooLarge(string fileName, SourcePosition position) =>
         Error(
-            fileName, position, "a number that does not fit in 64 bits",
-            $"integers from {long.MinValue} to {long.MaxValue}, and others up to 1.797e308");
+            fileName, position, "the number does not fit in 64 bits",
+            $"an integer from {long.MinValue} to {long.MaxValue}, or a float up to 1.797e308");
 
     internal static PgClusterException TooDeep(string fileName, SourcePosition position) =>
         Error(fileName, position, "nested too deeply", $"at most {MaximumDepth} levels");
@@ -142,15 +142,15 @@ internal static partial class TomlReader
         if (Begins("Invalid escape") || Begins("Unexpected escape") || Begins("Invalid Unicode"))
         {
             return At(
-                text.LastIndexOf('\\', Math.Min(at, text.Length - 1)), "a backslash that begins no escape",
-                @"\\, \"", \n, \u00E9 or the like, or single quotes, between which it is a backslash");
+                text.LastIndexOf('\\', Math.Min(at, text.Length - 1)), "invalid escape sequence",
+                @"an escape such as \\, \"", \n or \u00E9, or single quotes for a literal backslash");
         }
 
         if (Begins("Invalid newline") || Begins("Invalid End-Of-File"))
         {
             var opening = document.Descendants().OfType<StringValueSyntax>().Select(value => value.Span.Offset)
                 .Where(offset => offset <= at).DefaultIfEmpty(at).Max();
-            return At(opening, "a string that does not end", "its closing quotes");
+            return At(opening, "unterminated string", "a closing quote");
         }
 
         // The parser may stop in the middle of a value, as in 10.0.0.1, which begins like a number.
@@ -161,11 +161,12 @@ internal static partial class TomlReader
             : Begins("Expecting `=`") ? Unexpected("=")
             : Ends("`closebracketdouble`)") ? Unexpected("]]")
             : Ends("`closebracket`)") ? Unexpected("]")
-            : Ends("for a base key") || Ends("] found") ? Unexpected("a key: letters, digits, - and _, or anything in quotes")
+            : Ends("a key of letters, digits, - and _, or a quoted key") || Ends("] found")
+                ? Unexpected("a key: letters, digits, - and _, or anything in quotes")
             : isBare
                 ? At(
-                    start, "a value without quotes that is no number, date, time, true or false",
-                    "quotes if it is a string, else a number without leading zeros, 2026-01-31 or 23:59:00")
+                    start, "the unquoted value is not a number, date, time, true or false",
+                    "a quoted string, a number without leading zeros, a date such as 2026-01-31 or a time such as 23:59:00")
             : Ends("`newline`") ? Unexpected("the end of the line or a comment")
             : Ends("a value") ? Unexpected("a string in quotes, a number, true, false, a date or time, an array or an inline table")
             : Ends("for an array") || Begins("Missing a `,`") ? Unexpected("a comma or ]")
@@ -182,7 +183,7 @@ internal static partial class TomlReader
     static string Found(string text, int at) => at >= text.Length ? "the end of the file" : text[at] switch
     {
         '\n' => "the end of the line",
-        '`' => "'`' as around code in a text",
+        '`' => "a backtick (`)",
         < (char)0x7F => $"'{text[at]}'",
         '\u00A0' => "a no-break space (U+00A0)",
         '“' or '”' or '„' or '‘' or '’' or '‚' or '«' or '»' => $"the typographic quote {text[at]} instead of \" or '",

@@ -72,7 +72,8 @@ internal sealed class HostNetwork
         var root = Path.Combine(parent, name);
         if (Directory.Exists(root))
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"Hosts named '{name}' are there already, in {root}.") { Target = name };
+            throw new PgClusterException(
+                Reason.InvalidArgument, $"a host network named '{name}' already exists in {root}") { Target = name };
         }
 
         Directory.CreateDirectory(root);
@@ -158,8 +159,8 @@ internal sealed class HostNetwork
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"The hosts would have addresses of {Network}, and this machine has a use for those already (ip route: "
-                    + $"{taken.Split('\n')[0].Trim()}): remove the playground or test that made it, or take that route away.")
+                $"the playground needs the network {Network}, which is already in use on this machine (ip route: "
+                    + $"{taken.Split('\n')[0].Trim()}); remove the playground or test that uses it, or delete the route")
             {
                 Target = Network,
             };
@@ -240,7 +241,8 @@ internal sealed class HostNetwork
         }
 
         throw new PgClusterException(
-            Reason.NotSupportedHere, $"Namespaces or bridges cannot be made on this machine: {LogTail.Read(log)}") { Target = Name };
+            Reason.NotSupportedHere,
+            $"could not create network namespaces or bridges on this machine: {LogTail.Read(log)}") { Target = Name };
     }
 }
 

@@ -69,8 +69,8 @@ internal static class HostNetworkRemoval
             {
                 throw new PgClusterException(
                     Reason.PlaygroundFailed,
-                    $"Of the hosts {state.Name}, these processes still run after SIGKILL: "
-                        + $"{string.Join(", ", left.Select(p => p.Pid.ToString(CultureInfo.InvariantCulture)))}.")
+                    $"these processes of host network {state.Name} are still running after SIGKILL: "
+                        + $"{string.Join(", ", left.Select(p => p.Pid.ToString(CultureInfo.InvariantCulture)))}")
                 {
                     Target = state.Name,
                 };

@@ -18,13 +18,13 @@ internal static class HostRequirements
     {
         if (!OperatingSystem.IsLinux())
         {
-            throw new PgClusterException(Reason.NotSupportedHere, "Hosts are made of Linux namespaces: this is not Linux.");
+            throw new PgClusterException(Reason.NotSupportedHere, "simulated hosts use Linux namespaces and require Linux");
         }
 
         if (!OsAccount.IsRoot)
         {
             throw new PgClusterException(
-                Reason.AccessDenied, "Hosts are made of namespaces and network interfaces: only root may make them.");
+                Reason.AccessDenied, "only root can create the namespaces and network interfaces of simulated hosts");
         }
 
         foreach (var (program, package) in Programs)
@@ -33,7 +33,7 @@ internal static class HostRequirements
             {
                 throw new PgClusterException(
                     Reason.MissingProgram,
-                    $"The program '{program}' is not installed; on Debian and Ubuntu it is in the package '{package}'.")
+                    $"'{program}' is not installed; on Debian and Ubuntu, install the package '{package}'")
                 {
                     Target = program,
                 };

@@ -75,7 +75,7 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
             cancellationToken);
         return HostProcesses.Find(Space, int.Parse(number, CultureInfo.InvariantCulture)) ?? throw new PgClusterException(
             Reason.PlaygroundFailed,
-            $"{command.FileName} ended at once on {Name}. Its log says:\n{LogTail.Read(logFile)}") { Target = Name };
+            $"{command.FileName} exited immediately on {Name}. Its log says:\n{LogTail.Read(logFile)}") { Target = Name };
     }
 
     /// <summary>Creates its namespaces and its cable. Nothing runs in it yet.</summary>
@@ -112,7 +112,9 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
 
     private ProgramCommand Inside(ProgramCommand command)
     {
-        var init = IsOn ? Init!.Value : throw new PgClusterException(Reason.PlaygroundFailed, $"{Name} is switched off.") { Target = Name };
+        var init = IsOn
+            ? Init!.Value
+            : throw new PgClusterException(Reason.PlaygroundFailed, $"host {Name} is powered off") { Target = Name };
 
         // Entering needs root; who the program runs as is decided inside.
         var (program, arguments) = command.Account?.Wrap(command.FileName, command.Arguments) ?? (command.FileName, command.Arguments);
@@ -138,7 +140,7 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
             await Task.Delay(Again, Time, cancellationToken);
         }
 
-        throw new PgClusterException(Reason.PlaygroundFailed, $"Host {Name} does not come up: {LogTail.Read(log)}") { Target = Name };
+        throw new PgClusterException(Reason.PlaygroundFailed, $"host {Name} did not start: {LogTail.Read(log)}") { Target = Name };
     }
 }
 

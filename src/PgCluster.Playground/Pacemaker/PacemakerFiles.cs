@@ -28,7 +28,7 @@ internal static class PacemakerFiles
         "    provider: corosync_votequorum",
         "}",
         "system {",
-        "    # The hosts are no machines of their own: its control group stays as it is.",
+        "    # The hosts are namespaces on one machine, so Corosync must stay in its control group.",
         "    move_to_root_cgroup: no",
         "}",
         "logging {",

@@ -92,11 +92,11 @@ internal sealed class PacemakerHosts
         var templates = new ServerTemplate(_home, Programs, Network.Time);
         var template = await templates.GetAsync(progress, cancellationToken);
         MakeShared();
-        progress?.Report("Making the hosts");
+        progress?.Report("Creating the hosts");
         await AddHostsAsync(cancellationToken);
         await WriteConfigurationAsync(cancellationToken);
         AddUnits();
-        progress?.Report("Making the data directories");
+        progress?.Report("Creating the data directories");
         var origin = Paths.Cluster.Of("origin");
         await templates.CopyForAsync(State, template, origin, cancellationToken);
         await Task.WhenAll(DatabaseHosts.Select(host => PrepareAsync(host, origin, cancellationToken)));
@@ -108,7 +108,7 @@ internal sealed class PacemakerHosts
     /// <summary>Who is what when all is well; null and what is amiss otherwise.</summary>
     internal async Task<(PacemakerRoles? Roles, string Amiss)> LookAsync(CancellationToken cancellationToken)
     {
-        var amiss = "no host is on";
+        var amiss = "all hosts are powered off";
         foreach (var host in DatabaseHosts.Where(host => host.IsOn))
         {
             try
@@ -395,7 +395,7 @@ internal sealed class PacemakerHosts
                 {
                     throw new PgClusterException(
                         Reason.PlaygroundFailed,
-                        $"Corosync does not come up on {unit.Host.Name}. Its log says:\n{LogTail.Read(unit.LogFile)}",
+                        $"Corosync did not start on {unit.Host.Name}. Its log says:\n{LogTail.Read(unit.LogFile)}",
                         e) { Target = unit.Name };
                 }
             }

@@ -28,22 +28,22 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
         {
             throw PlaygroundOptions.Invalid(
                 nameof(options.Nodes),
-                $"With Pacemaker a playground has 3 to 9 nodes, not {options.Nodes}: fewer have no quorum without one of them.");
+                $"a Pacemaker playground needs 3 to 9 nodes, not {options.Nodes}: with fewer than 3, losing one node loses the quorum");
         }
 
         if (options.EtcdMemberCount > options.Nodes)
         {
             throw PlaygroundOptions.Invalid(
                 nameof(options.EtcdMembers),
-                $"With Pacemaker the members of etcd run on the hosts of the servers: {options.EtcdMemberCount} of them do not fit on "
-                    + $"{options.Nodes} nodes.");
+                $"a Pacemaker playground runs at most one etcd member per node, so {options.EtcdMemberCount} members do not fit on "
+                    + $"{options.Nodes} nodes");
         }
 
         if (!options.Synchronous)
         {
             throw PlaygroundOptions.Invalid(
                 nameof(options.Synchronous),
-                "With Pacemaker every commit waits for a standby: its resource agent promotes only one that has all of them.");
+                "a Pacemaker playground requires synchronous replication, because the resource agent promotes only a synchronous standby");
         }
     }
 
@@ -68,8 +68,8 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"Playground '{other.Name}' is one with Pacemaker already, and its hosts have the only network there is for them: "
-                    + $"remove it first.") { Target = other.Name };
+                $"only one Pacemaker playground can exist at a time, because all use the same network; "
+                    + $"remove playground '{other.Name}' first") { Target = other.Name };
         }
 
         await HostNetwork.ThrowIfTakenAsync(time, cancellationToken);
@@ -108,7 +108,7 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
             },
             CancellationToken.None);
 
-        progress.Report("Waiting until Pacemaker has promoted a server and the others stream");
+        progress.Report("Waiting for Pacemaker to promote a primary and start the standbys");
         await run.WaitAsync(
             async token =>
             {
@@ -118,7 +118,7 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
                 return roles is null ? $"Pacemaker ({amiss})" : null;
             },
             cancellationToken);
-        progress.Report("Waiting until everything answers");
+        progress.Report("Waiting for the cluster to be ready");
         if (launcher.StartsAgents)
         {
             await using (var client = ClusterConnection.Open(hosts.ConfigFile, new Dictionary<string, string>()))
@@ -136,18 +136,18 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
         var nodes = await client.GetNodesAsync(cancellationToken);
         if (nodes.FirstOrDefault(node => node.State != NodeState.Running) is { } silent)
         {
-            return $"the agent of {silent.Name} to say that its server runs and streams ({silent.State} {silent.Evidence})";
+            return $"the agent of {silent.Name} to report a running server ({silent.State} {silent.Evidence})";
         }
 
         if (nodes.FirstOrDefault(node => node.Role == NodeRole.Primary) is not { } primary)
         {
-            return "an agent to say that its server is the primary";
+            return "an agent to report a primary";
         }
 
         var address = PlaygroundFiles.Address(primary.Host, primary.Port);
         return (await client.GetPoolersAsync(cancellationToken))
             .FirstOrDefault(pooler => pooler.State != PoolerState.Active || pooler.PointsTo != address) is { } amiss
-            ? $"pooler {amiss.Name} to lead to {address} ({amiss.State} {amiss.PointsTo} {amiss.Evidence})"
+            ? $"pooler {amiss.Name} to point to {address} ({amiss.State} {amiss.PointsTo} {amiss.Evidence})"
             : null;
     }
 

@@ -45,8 +45,8 @@ internal static class PacemakerPrograms
         {
             throw new PgClusterException(
                 Reason.MissingProgram,
-                $"Pacemaker and its resource agent for PostgreSQL are not all installed; on Debian and Ubuntu these packages are missing: "
-                    + $"{string.Join(", ", packages)}.")
+                $"Pacemaker or its PostgreSQL resource agent is not installed; on Debian and Ubuntu, install these packages: "
+                    + $"{string.Join(", ", packages)}")
             {
                 Target = packages[0],
             };
@@ -56,7 +56,7 @@ internal static class PacemakerPrograms
         {
             throw new PgClusterException(
                 Reason.MissingProgram,
-                $"The user '{User}' is missing; on Debian and Ubuntu the package 'pacemaker-common' makes it.") { Target = User };
+                $"user '{User}' does not exist; on Debian and Ubuntu, install the package 'pacemaker-common'") { Target = User };
         }
     }
 

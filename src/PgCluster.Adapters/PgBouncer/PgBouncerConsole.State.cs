@@ -4,15 +4,15 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 
-/// <content>What a PgBouncer is doing, and whether it is about to end.</content>
+/// <content>Reads the state of PgBouncer and detects its shutdown.</content>
 internal sealed partial class PgBouncerConsole
 {
-    // In the first seconds of every minute.
-    private static readonly TimeSpan LetGo = TimeSpan.FromSeconds(2);
+    // Console connections are closed during this period at the start of every minute.
+    private static readonly TimeSpan DisconnectWindow = TimeSpan.FromSeconds(2);
 
     private readonly ITimer _minute;
     private string _version = "";
-    private bool _wasLetGo;
+    private bool _wasClosedByUs;
     private bool _isEnding;
 
     public async Task<PoolerSight> LookAsync(CancellationToken cancellationToken)
@@ -20,9 +20,9 @@ internal sealed partial class PgBouncerConsole
         try
         {
             await using var console = await OpenAsync(cancellationToken);
-            var sight = await ReadSightAsync(console, cancellationToken);
+            var sight = await ReadStateAsync(console, cancellationToken);
 
-            // Over TCP it would not have taken the connection.
+            // Only needed over a Unix socket: a PgBouncer that is shutting down accepts no TCP connection.
             if (_address.IsSocket && await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken))
             {
                 try
@@ -45,15 +45,15 @@ internal sealed partial class PgBouncerConsole
         {
             if (_isEnding)
             {
-                await LetGoAsync();
+                await CloseIdleConnectionsAsync();
             }
         }
     }
 
-    private async Task<PoolerSight> ReadSightAsync(WireConnection console, CancellationToken cancellationToken)
+    private async Task<PoolerSight> ReadStateAsync(WireConnection console, CancellationToken cancellationToken)
     {
-        string[] questions = ["SHOW CONFIG", "SHOW DATABASES", "SHOW POOLS", "SHOW SERVERS"];
-        var answers = await console.QueryAllAsync(questions, cancellationToken);
+        string[] queries = ["SHOW CONFIG", "SHOW DATABASES", "SHOW POOLS", "SHOW SERVERS"];
+        var answers = await console.QueryAllAsync(queries, cancellationToken);
         foreach (var answer in answers)
         {
             answer.ThrowIfError();
@@ -63,8 +63,8 @@ internal sealed partial class PgBouncerConsole
         var counts = ConsoleRows.Counts(answers[2], setup);
         return new PoolerSight(ConsoleRows.Databases(answers[1]), counts)
         {
-            // Before 1.19 the question is one that its log takes for a mistake: not without a sign.
-            IsPaused = (ConsoleState.IsTold(console)
+            // Before 1.19 this query writes an error to PgBouncer's log, so it is sent only when there is a sign of a pause.
+            IsPaused = (ConsoleState.HasShowState(console)
                 || (counts.ClientsWaiting > 0 && ConsoleRows.MayHideGlobalPause(answers[1], answers[2])))
                 && await ConsoleState.IsPausedAsync(console, cancellationToken),
             SharesPort = SharesPort(setup.Settings),
@@ -73,7 +73,7 @@ internal sealed partial class PgBouncerConsole
         };
     }
 
-    /// <summary>Whether this console may be another process's the next time.</summary>
+    /// <summary>Returns whether the next connection to this address could reach a different process.</summary>
     private bool SharesPort(IReadOnlyDictionary<string, string> settings) =>
         !_address.IsSocket && settings.GetValueOrDefault("so_reuseport") is not (null or "0");
 
@@ -82,17 +82,17 @@ internal sealed partial class PgBouncerConsole
         try
         {
             var console = await WireConnection.OpenAsync(_address, _user, _password(), PoolerDatabase.ConsoleName, cancellationToken);
-            (_isEnding, _wasLetGo, _version) = (_isEnding && _address.IsSocket, false, console.Version);
+            (_isEnding, _wasClosedByUs, _version) = (_isEnding && _address.IsSocket, false, console.Version);
             return console;
         }
         catch (IOException exception)
         {
-            // It listens no more, and what was connected before still is, or was until we let go of it. Before 1.25 it takes its socket's
-            // file away too.
+            // PgBouncer is shutting down if it has stopped listening while an earlier connection is still open, or was open until we closed
+            // it. Before 1.25 it also removes its socket file.
             var error = (exception.InnerException as SocketException)?.SocketErrorCode;
             _isEnding = (error == SocketError.ConnectionRefused
                 || (error == SocketError.AddressNotAvailable && _address.IsSocket && ConsoleState.WaitsForClients(_version)))
-                && (_isEnding || _wasLetGo || _kept is { IsOpen: true } || _ready is { AreOpen: true });
+                && (_isEnding || _wasClosedByUs || _connection is { IsOpen: true } || _prepared is { AreOpen: true });
             throw;
         }
         catch (ServerErrorException exception) when (exception.Message.Contains(ConsoleState.Ending, StringComparison.Ordinal))
@@ -103,24 +103,25 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>
-    /// A PgBouncer that shuts down waits for its last client, and takes a console for one. So everybody who keeps a connection to a console
-    /// lets go of it at the same time, once a minute.
+    /// A PgBouncer that is shutting down waits for its last client, and counts console connections as clients. All PgCluster processes
+    /// therefore close their console connections at the same time, once a minute.
     /// </summary>
     private void OnMinute()
     {
         _minute.Change(UntilNextMinute(), Timeout.InfiniteTimeSpan);
-        if (IsToLetGo)
+        if (IsInDisconnectWindow)
         {
-            _ = LetGoAsync();
+            _ = CloseIdleConnectionsAsync();
         }
     }
 
-    private bool IsToLetGo => ConsoleState.WaitsForClients(_version) && TimeSpan.FromMinutes(1) - UntilNextMinute() < LetGo;
+    private bool IsInDisconnectWindow =>
+        ConsoleState.WaitsForClients(_version) && TimeSpan.FromMinutes(1) - UntilNextMinute() < DisconnectWindow;
 
     private TimeSpan UntilNextMinute() => TimeSpan.FromMinutes(1) - TimeSpan.FromTicks(_time.GetUtcNow().Ticks % TimeSpan.TicksPerMinute);
 
-    /// <summary>Closes the connections that nobody uses, unless they are needed to end a pause.</summary>
-    private async Task LetGoAsync()
+    /// <summary>Closes idle connections, unless they are needed to resume after a pause.</summary>
+    private async Task CloseIdleConnectionsAsync()
     {
         lock (_sync)
         {
@@ -138,7 +139,7 @@ internal sealed partial class PgBouncerConsole
         try
         {
             await DropAsync();
-            if (Interlocked.Exchange(ref _ready, null) is { } ready)
+            if (Interlocked.Exchange(ref _prepared, null) is { } ready)
             {
                 await ready.DisposeAsync();
             }
