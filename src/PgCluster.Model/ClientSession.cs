@@ -3,30 +3,30 @@ namespace PgCluster;
 /// <summary>A client's session on a node.</summary>
 public sealed record ClientSession : ServerSession;
 
-/// <summary>A session that would keep a pooler from pausing.</summary>
+/// <summary>A session whose open transaction would block the pause of a pooler.</summary>
 public sealed record PauseBlocker : ServerSession;
 
 /// <summary>A row of pg_stat_activity.</summary>
 public abstract record ServerSession
 {
-    /// <summary>The node it is on.</summary>
+    /// <summary>The node that the session is connected to.</summary>
     public required string Node { get; init; }
 
-    /// <summary>Process id of its backend.</summary>
+    /// <summary>The process id of the backend.</summary>
     public required int Pid { get; init; }
 
-    /// <summary>Its user.</summary>
+    /// <summary>The SQL role of the session.</summary>
     public string User { get; init; } = "";
 
-    /// <summary>Its database.</summary>
+    /// <summary>The database of the session.</summary>
     public string Database { get; init; } = "";
 
-    /// <summary>Its application_name.</summary>
+    /// <summary>The session's application_name.</summary>
     public string Application { get; init; } = "";
 
-    /// <summary>pg_stat_activity's state.</summary>
+    /// <summary>The state column of pg_stat_activity.</summary>
     public string State { get; init; } = "";
 
-    /// <summary>Seconds since it was opened; of a <see cref="PauseBlocker"/>, since its transaction began.</summary>
+    /// <summary>The age of the session in seconds. For a <see cref="PauseBlocker"/>, the age of its transaction.</summary>
     public double AgeSeconds { get; init; }
 }

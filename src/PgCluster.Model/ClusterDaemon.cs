@@ -6,59 +6,55 @@ public sealed record ClusterDaemon
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>
-    /// What it is to the cluster: supervise-NODE, proxy-POOLER or observe-NAME. Those that follow one another have the same.
-    /// </summary>
+    /// <summary>The daemon's name: supervise-NODE, proxy-POOLER or observe-NAME. Its successor has the same name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Name of the machine it runs on.</summary>
+    /// <summary>The host that the daemon runs on.</summary>
     public required string Machine { get; init; }
 
-    /// <summary>Its process id there.</summary>
+    /// <summary>The process id on that host.</summary>
     public required int Pid { get; init; }
 
-    /// <summary>
-    /// When the process started, in clock ticks since the machine's boot: with the id it is this process and no later one.
-    /// </summary>
+    /// <summary>The process's start time in clock ticks since boot. It distinguishes processes that reuse a process id.</summary>
     public long StartTicks { get; init; }
 
-    /// <summary>What it is at.</summary>
+    /// <summary>The daemon's state.</summary>
     public required DaemonState State { get; init; }
 
-    /// <summary>Version of PgCluster that it runs.</summary>
+    /// <summary>The daemon's PgCluster version.</summary>
     public required string Version { get; init; }
 
-    /// <summary>The program that a successor is started from: the path it was started by itself.</summary>
+    /// <summary>The path that the daemon was started from. Its successor is started from the same path.</summary>
     public required string Program { get; init; }
 
-    /// <summary>When it was started.</summary>
+    /// <summary>When the daemon was started.</summary>
     public required DateTimeOffset StartedAt { get; init; }
 
-    /// <summary>What it listens on: what for, and the address.</summary>
+    /// <summary>The purpose and address of each listening socket.</summary>
     public IReadOnlyList<string> Listeners { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>Connections of clients to its listeners, at most a second old.</summary>
+    /// <summary>The number of client connections, updated every second.</summary>
     public int Connections { get; init; }
 
-    /// <summary>The systemd unit it runs as; null for none that waits for its word.</summary>
+    /// <summary>The systemd unit that expects the daemon's readiness notification; null when there is none.</summary>
     public string? Unit { get; init; }
 
-    /// <summary>False where <c>agent.handoff_directory</c> is empty: nobody can take over from it.</summary>
+    /// <summary>True when an in-place upgrade is possible. False when <c>agent.handoff_directory</c> is empty.</summary>
     public bool CanBeFollowed { get; init; }
 
-    /// <summary>The daemon that started it as its successor; 0 when none did.</summary>
+    /// <summary>The process id of the daemon that started this one as its successor; 0 when none did.</summary>
     public int StartedBy { get; init; }
 
-    /// <summary>Milliseconds from its turn to take over until it was ready; null when it is not.</summary>
+    /// <summary>Milliseconds from the start of the handoff until the daemon was ready; null while it is not ready.</summary>
     public double? TakeoverMs { get; init; }
 
-    /// <summary>When connections that are left are ended; null when it does not drain.</summary>
+    /// <summary>When the remaining connections will be closed; null unless the daemon is draining.</summary>
     public DateTimeOffset? DrainEndsAt { get; init; }
 
-    /// <summary>Why it ended before it was at work, or why it did not do what it was told last; null when nothing went wrong.</summary>
+    /// <summary>The reason why the daemon failed to start, or why its last command failed; null when there was no error.</summary>
     public string? Error { get; init; }
 
-    /// <summary>Whether both are the same process.</summary>
+    /// <summary>True when both records describe the same process.</summary>
     public bool IsSameProcessAs(ClusterDaemon other)
     {
         ArgumentNullException.ThrowIfNull(other);
@@ -66,21 +62,21 @@ public sealed record ClusterDaemon
     }
 }
 
-/// <summary>What a daemon is at, between its start and its end.</summary>
+/// <summary>The state of a daemon.</summary>
 public enum DaemonState
 {
-    /// <summary>It has begun, and takes over from the one that runs, or is about to serve.</summary>
+    /// <summary>The daemon is starting, possibly as the successor of a running daemon.</summary>
     Starting = 0,
 
-    /// <summary>It is at work.</summary>
+    /// <summary>The daemon is serving requests.</summary>
     Running,
 
-    /// <summary>Another one is at work, and it ends what its clients have begun.</summary>
+    /// <summary>A successor serves new requests, and this daemon finishes those in progress.</summary>
     Draining,
 
-    /// <summary>It ended before it was at work; its error says why.</summary>
+    /// <summary>The daemon exited before it was ready. <see cref="ClusterDaemon.Error"/> has the cause.</summary>
     Failed,
 
-    /// <summary>It showed that it could have taken over, and ended.</summary>
+    /// <summary>The daemon completed a dry run of the handoff and exited.</summary>
     Rehearsed,
 }

@@ -6,110 +6,110 @@ public sealed record ClusterEvent
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>What happened.</summary>
+    /// <summary>The kind of event.</summary>
     public required ClusterEventKind Kind { get; init; }
 
-    /// <summary>The node it is about; null when it is about no single one.</summary>
+    /// <summary>The node concerned; null when the event concerns no single node.</summary>
     public string? Node { get; init; }
 
-    /// <summary>The pooler it is about; null when it is about none.</summary>
+    /// <summary>The pooler concerned; null when there is none.</summary>
     public string? Pooler { get; init; }
 
-    /// <summary>Id of the operation; null when it belongs to none.</summary>
+    /// <summary>The id of the operation; null when the event belongs to none.</summary>
     public string? Operation { get; init; }
 
-    /// <summary>The <see cref="OperationReport.Kind"/> of an operation that ended; null for everything else.</summary>
+    /// <summary>The <see cref="OperationReport.Kind"/> of a finished operation; null for other events.</summary>
     public string? OperationKind { get; init; }
 
-    /// <summary>The nodes that it is about. The history stores them as one text; an upgrade names daemons there, not nodes.</summary>
+    /// <summary>The nodes concerned. The history stores them as one string, in which an upgrade lists daemons instead of nodes.</summary>
     internal string[] Nodes =>
         Node is null || OperationKind == OperationKinds.Upgrade ? [] : Node.Split(',', StringSplitOptions.TrimEntries);
 
     /// <summary>The primary before an operation or an unplanned failover; null when there was none, and for other events.</summary>
     public string? OldPrimary { get; init; }
 
-    /// <summary>The fault or unsafe state that it reports, such as UnplannedFailover or CommitsBlocked; null for other events.</summary>
+    /// <summary>The reported fault or unsafe state, such as UnplannedFailover or CommitsBlocked; null for other events.</summary>
     public string? Condition { get; init; }
 
-    /// <summary>False when a lasting <see cref="Condition"/> begins, true when it ends; null for everything else.</summary>
+    /// <summary>False when a lasting <see cref="Condition"/> begins, true when it ends; null for other events.</summary>
     public bool? Resolved { get; init; }
 
-    /// <summary>How an operation ended; null for everything else.</summary>
+    /// <summary>The outcome of a finished operation; null for other events.</summary>
     public OperationOutcome? Outcome { get; init; }
 
-    /// <summary>What the observers agree on now; null for everything but <see cref="ClusterEventKind.HealthChanged"/>.</summary>
+    /// <summary>The health observers' new verdict; null except for <see cref="ClusterEventKind.HealthChanged"/>.</summary>
     public HealthState? Health { get; init; }
 
-    /// <summary>Who did it: user@host, or an agent; null when unknown.</summary>
+    /// <summary>The user (user@host) or agent that caused the event; null when unknown.</summary>
     public string? Actor { get; init; }
 
-    /// <summary>The cause, as whoever did it said it; empty when unknown.</summary>
+    /// <summary>The reason that the user or agent gave; empty when unknown.</summary>
     public string Why { get; init; } = "";
 
     /// <summary>
-    /// Seconds: of an operation, a suspension or a pause how long it took, of a leader that is gone how long it led, of a new leader how
-    /// long nobody led. Null when this watch did not see the beginning.
+    /// The duration in seconds of the operation, maintenance mode or pause that ended. For a former leader, the length of its term. For a
+    /// new leader, the time without a leader. Null when this watch did not see the beginning.
     /// </summary>
     public double? DurationSeconds { get; init; }
 
-    /// <summary>What happened, in words.</summary>
+    /// <summary>A description of the event.</summary>
     public string Evidence { get; init; } = "";
 
-    /// <summary>etcd's revision of the event: orders all of them. Of a change of health, that of the last thing seen before it.</summary>
+    /// <summary>The etcd revision, which orders all events. A health change has the revision of the last change seen before it.</summary>
     public long Revision { get; init; }
 
-    /// <summary>When this watch saw it.</summary>
+    /// <summary>When this watch received the event.</summary>
     public DateTimeOffset ObservedAt { get; init; }
 }
 
-/// <summary>What happened to a cluster.</summary>
+/// <summary>The kinds of cluster event.</summary>
 public enum ClusterEventKind
 {
-    /// <summary>How it stood when the watch began.</summary>
+    /// <summary>The state of the cluster when the watch began.</summary>
     Current = 0,
 
-    /// <summary>A node holds the leadership: it may run as the primary.</summary>
+    /// <summary>A node acquired the leader lease and may run as the primary.</summary>
     LeaderTaken,
 
-    /// <summary>The leader has stopped its server for an operation, whose target may take over.</summary>
+    /// <summary>The leader stopped its server for a planned failover, whose target may now be promoted.</summary>
     LeaderYields,
 
-    /// <summary>The leader gave the leadership back, and said why.</summary>
+    /// <summary>The leader released the leader lease and gave a reason.</summary>
     LeaderGivenBack,
 
-    /// <summary>The leader's lease ended without a word: its agent or host is gone, or cut off.</summary>
+    /// <summary>The leader lease expired, because the leader's agent or host is down or isolated.</summary>
     LeaderLost,
 
-    /// <summary>The primary's address was published, or changed.</summary>
+    /// <summary>The primary's address was published in etcd, or changed.</summary>
     PrimaryPublished,
 
-    /// <summary>No primary is published any more.</summary>
+    /// <summary>The primary's address was removed from etcd.</summary>
     PrimaryRemoved,
 
-    /// <summary>An operation that moves the primary was announced.</summary>
+    /// <summary>A failover began.</summary>
     OperationBegan,
 
-    /// <summary>It was decided: for its target, or for the old primary.</summary>
+    /// <summary>A failover was decided in favor of its target or of the old primary.</summary>
     OperationDecided,
 
-    /// <summary>An operation is in the history: how it ended, who asked for it and why.</summary>
+    /// <summary>An operation finished, and its outcome, user and reason were recorded in the history.</summary>
     OperationEnded,
 
-    /// <summary>Automatic failover was suspended, or the suspension was changed.</summary>
+    /// <summary>Maintenance mode began, or its end or reason was changed.</summary>
     SuspensionBegan,
 
-    /// <summary>The suspension is over.</summary>
+    /// <summary>Maintenance mode ended.</summary>
     SuspensionEnded,
 
-    /// <summary>The observers agree on something else about a node than before.</summary>
+    /// <summary>The health observers' verdict on a node changed.</summary>
     HealthChanged,
 
-    /// <summary>The clients of a pooler wait: it was paused.</summary>
+    /// <summary>A pooler was paused, so its clients wait.</summary>
     PoolerPaused,
 
-    /// <summary>The clients of a pooler are served again.</summary>
+    /// <summary>A pooler was resumed.</summary>
     PoolerResumed,
 
-    /// <summary>Events were missed: etcd had compacted them away. What differs now follows.</summary>
+    /// <summary>Events were missed because etcd had compacted them. The next events show the net changes.</summary>
     Gap,
 }

@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>One PostgreSQL server of a cluster and what its agent says of it.</summary>
+/// <summary>One PostgreSQL server of a cluster, as its agent reports it.</summary>
 public sealed record ClusterNode
 {
     /// <summary>The cluster's name.</summary>
@@ -9,34 +9,34 @@ public sealed record ClusterNode
     /// <summary>The node's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Host name or address of its PostgreSQL.</summary>
+    /// <summary>The server's host name or address.</summary>
     public required string Host { get; init; }
 
-    /// <summary>TCP port of its PostgreSQL.</summary>
+    /// <summary>The server's TCP port.</summary>
     public required int Port { get; init; }
 
     /// <summary>Primary or standby.</summary>
     public NodeRole Role { get; init; }
 
-    /// <summary>How it takes part in synchronous replication, as its primary says.</summary>
+    /// <summary>The standby's sync_state, as the primary reports it.</summary>
     public SyncState SyncState { get; init; }
 
-    /// <summary>The condition it is in.</summary>
+    /// <summary>The state of the server.</summary>
     public NodeState State { get; init; }
 
-    /// <summary>Timeline of its latest write or received record; 0 when unknown.</summary>
+    /// <summary>The timeline of the last WAL record written or received; 0 when unknown.</summary>
     public int Timeline { get; init; }
 
-    /// <summary>Where a primary writes, or what a standby has received; text form, null when unknown.</summary>
+    /// <summary>The write position of a primary, or the receive position of a standby; null when unknown.</summary>
     public string? Lsn { get; init; }
 
-    /// <summary>What a standby has replayed; text form, null on a primary.</summary>
+    /// <summary>The replay position of a standby; null on a primary.</summary>
     public string? ReplayLsn { get; init; }
 
-    /// <summary>Bytes of WAL the primary has written and this standby has not replayed; null when unknown.</summary>
+    /// <summary>Bytes of WAL that the primary has written and this standby has not replayed; null when unknown.</summary>
     public long? LagBytes { get; init; }
 
-    /// <summary>Seconds that replay is behind the primary, 0 when caught up; null when unknown.</summary>
+    /// <summary>The replay lag in seconds, 0 when caught up; null when unknown.</summary>
     public double? LagSeconds { get; init; }
 
     /// <summary>The node this standby streams from; null when none or unknown.</summary>
@@ -45,69 +45,69 @@ public sealed record ClusterNode
     /// <summary>Rack, zone or site; nodes of one domain may fail together.</summary>
     public string FailureDomain { get; init => field = value?.Trim() ?? ""; } = "";
 
-    /// <summary>Preference among equals; higher is taken first.</summary>
+    /// <summary>The preference among equal candidates. A higher weight is preferred.</summary>
     public int Weight { get; init; }
 
     /// <summary>True when this node must never be promoted.</summary>
     public bool NoFailover { get; init; }
 
     /// <summary>
-    /// Where the cluster's word on failure domain, weight and no_failover is another than that of the configuration file this was asked by,
-    /// file and cluster, for example weight: 0 -> 10. The cluster's counts, everywhere.
+    /// The values of failure_domain, weight and no_failover in etcd that differ from the caller's configuration file, as file -> etcd, for
+    /// example weight: 0 -> 10. The value in etcd applies on every node.
     /// </summary>
     public IReadOnlyList<string> Overrides { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>Who has taken the node out of service, until when and why, in words; null while it is in service.</summary>
+    /// <summary>The user, end time and reason when the node is out of service; otherwise null.</summary>
     public string? Suspended { get; init; }
 
-    /// <summary>True when settings wait for a restart of its PostgreSQL.</summary>
+    /// <summary>True when changed settings need a restart of PostgreSQL.</summary>
     public bool PendingRestart => PendingSettings.Count > 0;
 
-    /// <summary>The settings that wait for a restart, each with its value now and then, for example max_connections: 100 -> 200.</summary>
+    /// <summary>The settings that need a restart, with the current and the new value, for example max_connections: 100 -> 200.</summary>
     public IReadOnlyList<string> PendingSettings { get; init => field = Indexable.Of(value); } = [];
 
     /// <summary>PostgreSQL's server_version, for example 15.18; null when unknown.</summary>
     public string? ServerVersion { get; init; }
 
-    /// <summary>The system identifier of its data directory; null when unknown.</summary>
+    /// <summary>The system identifier of the data directory; null when unknown.</summary>
     public string? SystemIdentifier { get; init; }
 
-    /// <summary>host:port of its agent.</summary>
+    /// <summary>The agent's address as host:port.</summary>
     public string Agent { get; init; } = "";
 
-    /// <summary>Version of its agent; null when unknown.</summary>
+    /// <summary>The agent's version; null when unknown.</summary>
     public string? AgentVersion { get; init; }
 
-    /// <summary>The start, rewind or base backup that its agent is running; null when there is none.</summary>
+    /// <summary>The start, rewind or base backup that the agent is running; null when there is none.</summary>
     public NodeJob? Job { get; init; }
 
-    /// <summary>What the state was concluded from, in words.</summary>
+    /// <summary>The observation on which the state is based.</summary>
     public string Evidence { get; init; } = "";
 }
 
-/// <summary>What a PostgreSQL server is in its cluster.</summary>
+/// <summary>Whether a PostgreSQL server is a primary or a standby.</summary>
 public enum NodeRole
 {
-    /// <summary>Not known: the server or its agent does not answer.</summary>
+    /// <summary>The server or its agent does not respond.</summary>
     Unknown = 0,
 
-    /// <summary>Takes writes: not in recovery.</summary>
+    /// <summary>The server is not in recovery and accepts writes.</summary>
     Primary,
 
-    /// <summary>In recovery: replays what the primary wrote.</summary>
+    /// <summary>The server is in recovery and replays the primary's WAL.</summary>
     Standby,
 }
 
-/// <summary>The condition of a node as far as this observer can tell.</summary>
+/// <summary>The state of a node, as the caller sees it.</summary>
 public enum NodeState
 {
-    /// <summary>Nothing is known.</summary>
+    /// <summary>The state could not be determined.</summary>
     Unknown = 0,
 
-    /// <summary>Accepts connections and, as a standby, streams.</summary>
+    /// <summary>The server accepts connections. A standby is also streaming.</summary>
     Running,
 
-    /// <summary>Starting up or shutting down: refuses connections for now.</summary>
+    /// <summary>The server is starting up or shutting down, and refuses connections.</summary>
     Starting,
 
     /// <summary>A standby that accepts connections but does not stream.</summary>
@@ -119,31 +119,31 @@ public enum NodeState
     /// <summary>The server is not running and was not shut down cleanly.</summary>
     Crashed,
 
-    /// <summary>The node's history has left the cluster's: it cannot follow without repair.</summary>
+    /// <summary>The node cannot replicate from the primary until it is repaired, for example because its WAL has diverged.</summary>
     NeedsRepair,
 
-    /// <summary>The node's agent does not answer.</summary>
+    /// <summary>The node's agent does not respond.</summary>
     Unreachable,
 
-    /// <summary>The node's server belongs to another cluster: its agent leaves it alone.</summary>
+    /// <summary>The server belongs to another cluster. The agent does not manage it.</summary>
     Foreign,
 }
 
-/// <summary>How a standby takes part in synchronous replication: pg_stat_replication.sync_state of the primary.</summary>
+/// <summary>A standby's sync_state in pg_stat_replication on the primary.</summary>
 public enum SyncState
 {
-    /// <summary>Not streaming from the primary, or the primary itself.</summary>
+    /// <summary>The node is the primary, or does not stream from it.</summary>
     None = 0,
 
-    /// <summary>Asynchronous: commits do not wait for it.</summary>
+    /// <summary>An asynchronous standby.</summary>
     Async,
 
-    /// <summary>Asynchronous now, synchronous when one before it in the list leaves.</summary>
+    /// <summary>An asynchronous standby that becomes synchronous when one with a higher priority fails.</summary>
     Potential,
 
-    /// <summary>Synchronous: commits wait for it.</summary>
+    /// <summary>A synchronous standby.</summary>
     Sync,
 
-    /// <summary>A candidate of a quorum (ANY k): commits wait for k of these.</summary>
+    /// <summary>A standby in a quorum (ANY k). Commits wait for k of these standbys.</summary>
     Quorum,
 }

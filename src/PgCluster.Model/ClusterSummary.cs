@@ -1,12 +1,12 @@
 namespace PgCluster;
 
-/// <summary>A cluster at a glance.</summary>
+/// <summary>The overall state of a cluster.</summary>
 public sealed record ClusterSummary
 {
     /// <summary>The cluster's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>What holds it together: native or pacemaker.</summary>
+    /// <summary>The cluster manager: native or pacemaker.</summary>
     public required string Manager { get; init; }
 
     /// <summary>Name of the primary; null when there is none.</summary>
@@ -18,95 +18,97 @@ public sealed record ClusterSummary
     /// <summary>The primary's timeline; 0 when unknown.</summary>
     public int Timeline { get; init; }
 
-    /// <summary>Nodes in the configuration.</summary>
+    /// <summary>The number of nodes.</summary>
     public int Nodes { get; init; }
 
-    /// <summary>Nodes that run (and stream, when standby).</summary>
+    /// <summary>The number of running nodes. A standby counts only while it streams.</summary>
     public int NodesRunning { get; init; }
 
-    /// <summary>What commits wait for, by the configuration, and what gives way when there are too few standbys.</summary>
+    /// <summary>The value of synchronous.mode.</summary>
     public SynchronousMode SynchronousMode { get; init; }
 
     /// <summary>Names of the synchronous standbys.</summary>
     public IReadOnlyList<string> SynchronousStandbys { get; init => field = Indexable.Of(value); } = [];
 
     /// <summary>
-    /// How many acknowledged commits the loss of the primary could cost now, in one line. It begins with "none" when that is none.
+    /// The acknowledged commits that a loss of the primary could cost now, in one line. It begins with "none" when no commit is at risk.
     /// </summary>
     public string DataLossBound { get; init; } = "unknown";
 
-    /// <summary>Poolers known to the cluster.</summary>
+    /// <summary>The number of poolers.</summary>
     public int Poolers { get; init; }
 
-    /// <summary>Poolers that are paused now.</summary>
+    /// <summary>The number of paused poolers.</summary>
     public int PoolersPaused { get; init; }
 
     /// <summary>True when etcd has a leader and answers linearizable reads.</summary>
     public bool Quorum { get; init; }
 
-    /// <summary>Who holds the cluster's lock and why; null when it is free.</summary>
+    /// <summary>The holder and purpose of the cluster lock; null when it is free.</summary>
     public string? LockHolder { get; init; }
 
-    /// <summary>True when the agents replace a lost primary without a person, by the configuration.</summary>
+    /// <summary>True when automatic failover is enabled in the configuration.</summary>
     public bool Automatic { get; init; }
 
-    /// <summary>The suspension of that; null when there is none.</summary>
+    /// <summary>The current maintenance mode; null when it is off.</summary>
     public ClusterSuspension? Suspension { get; init; }
 
-    /// <summary>What happens when the primary is lost, in words: automatic, manual, the suspension, or unknown without etcd.</summary>
+    /// <summary>The failover mode in effect: automatic, manual, a description of the maintenance mode, or unknown without etcd.</summary>
     public string Failover => Suspension?.ToString() ?? (!Quorum ? "unknown" : Automatic ? "automatic" : "manual");
 
-    /// <summary>The nodes that are out of service, each with who, until when and why.</summary>
+    /// <summary>The nodes that are out of service.</summary>
     public IReadOnlyList<NodeSuspension> SuspendedNodes { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>The file this cluster was opened from; null when none.</summary>
+    /// <summary>The configuration file that the connection was opened with; null when there is none.</summary>
     public string? ConfigFile { get; init; }
 }
 
-/// <summary>What holds a cluster together.</summary>
+/// <summary>The software that manages a cluster's failovers.</summary>
 public enum ClusterManager
 {
-    /// <summary>The agents themselves elect and promote, through an etcd lease.</summary>
+    /// <summary>The agents elect and promote the primary, using a lease in etcd.</summary>
     Native = 0,
 
-    /// <summary>Pacemaker decides; the agents report and ask.</summary>
+    /// <summary>Pacemaker chooses the primary. The agents report its state and send it requests.</summary>
     Pacemaker,
 }
 
-/// <summary>What commits wait for, and what gives way when there are too few standbys.</summary>
+/// <summary>How synchronous standbys are chosen, and what happens when too few are available.</summary>
 public enum SynchronousMode
 {
-    /// <summary>synchronous_standby_names is the operator's: it is recorded and never changed.</summary>
+    /// <summary>The operator sets synchronous_standby_names. The agents record it in etcd.</summary>
     Manual = 0,
 
-    /// <summary>Commits wait for nobody.</summary>
+    /// <summary>Replication is asynchronous.</summary>
     Performance,
 
-    /// <summary>Commits wait for as many standbys as asked for while there are that many, then for fewer, then for none.</summary>
+    /// <summary>Commits wait for the requested number of standbys. When too few are available, they wait for fewer, or for none.</summary>
     Availability,
 
-    /// <summary>Commits wait for as many standbys as asked for, however long that takes.</summary>
+    /// <summary>Commits always wait for the requested number of standbys, and block when too few are available.</summary>
     Protection,
 }
 
-/// <summary>A time in which the agents replace nobody by themselves. It ends by itself.</summary>
+/// <summary>Maintenance mode: a period in which automatic failover is disabled. It expires automatically.</summary>
 public sealed record ClusterSuspension
 {
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>user@host of who asked for it.</summary>
+    /// <summary>The user who set it, as user@host.</summary>
     public required string Owner { get; init; }
 
-    /// <summary>Why.</summary>
+    /// <summary>The reason that the user gave.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>Since when, by the owner's clock.</summary>
+    /// <summary>The start time, by the owner's clock.</summary>
     public required DateTimeOffset Since { get; init; }
 
-    /// <summary>Until when, by the owner's clock; etcd ends it by its own, or else an agent a minute later.</summary>
+    /// <summary>
+    /// The end time, by the owner's clock. etcd expires the record by its own clock; failing that, an agent deletes it a minute later.
+    /// </summary>
     public required DateTimeOffset Until { get; init; }
 
-    /// <summary>Until when, by whom and why.</summary>
+    /// <summary>The end time, user and reason.</summary>
     public override string ToString() => VisibleText.Of($"suspended until {Until.ToUniversalTime():u} by {Owner}: {Why}");
 }

@@ -1,7 +1,7 @@
 namespace PgCluster;
 
 /// <summary>
-/// Acknowledged commits in slices of time. The slices widen as a measurement goes on, so that days of it take no more than a megabyte.
+/// Counts acknowledged commits in time slices. The slices widen during a long measurement, so that it needs at most a megabyte.
 /// </summary>
 internal sealed class CommitSeries(DateTimeOffset startedAt)
 {

@@ -1,29 +1,29 @@
 namespace PgCluster;
 
-/// <summary>What is asked of an upgrade of daemons.</summary>
+/// <summary>The options of an in-place upgrade of daemons.</summary>
 public sealed record DaemonUpgradeRequest
 {
-    /// <summary>Names of daemons; null for all that are found.</summary>
+    /// <summary>The names of the daemons to upgrade; null for all.</summary>
     public IReadOnlyList<string>? Names { get; init => field = Indexable.Of(value); }
 
-    /// <summary>How long connections of the old process may go on; null for its agent.drain_timeout.</summary>
+    /// <summary>How long the old process may keep its connections; null for its agent.drain_timeout.</summary>
     public TimeSpan? DrainTimeout { get; init; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the history.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>user@host of who asks.</summary>
+    /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
 }
 
-/// <summary>What a daemon's successor, started to see whether it could take over, came to.</summary>
+/// <summary>The result of a dry run of a daemon's in-place upgrade.</summary>
 /// <param name="Cluster">The cluster's name.</param>
-/// <param name="Name">The daemon.</param>
-/// <param name="Machine">The machine it runs on.</param>
-/// <param name="Succeeded">Whether the successor had everything that it needs.</param>
-/// <param name="Version">Version of the daemon that runs.</param>
-/// <param name="NewVersion">Version of the one that would follow; empty when it did not come to saying it.</param>
-/// <param name="ElapsedMs">Milliseconds until that was known.</param>
-/// <param name="Detail">What it could take over, or what kept it from that.</param>
+/// <param name="Name">The daemon's name.</param>
+/// <param name="Machine">The host that the daemon runs on.</param>
+/// <param name="Succeeded">True when the successor could have replaced the daemon.</param>
+/// <param name="Version">The version of the running daemon.</param>
+/// <param name="NewVersion">The version of the successor; empty when it failed before reporting one.</param>
+/// <param name="ElapsedMs">The duration of the dry run in milliseconds.</param>
+/// <param name="Detail">The resources that the successor could inherit, or the cause of the failure.</param>
 public sealed record DaemonRehearsal(
     string Cluster, string Name, string Machine, bool Succeeded, string Version, string NewVersion, double ElapsedMs, string Detail);

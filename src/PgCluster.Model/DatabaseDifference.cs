@@ -1,7 +1,7 @@
 namespace PgCluster;
 
-/// <summary>An object that is not the same in two databases.</summary>
-/// <param name="Kind">Such as view, index, privileges of table, or content of table.</param>
+/// <summary>An object that differs between two databases.</summary>
+/// <param name="Kind">The kind of object, such as view, index, privileges of table, or content of table.</param>
 /// <param name="Name">The object's name with its schema.</param>
 /// <param name="Source">Its definition in the source; null when it is missing there.</param>
 /// <param name="Target">Its definition in the target; null when it is missing there.</param>

@@ -1,14 +1,14 @@
 namespace PgCluster;
 
-/// <summary>What became of the test message that one agent sent to one receiver.</summary>
+/// <summary>The result of the test notification that one agent sent to one receiver.</summary>
 /// <param name="Cluster">The cluster's name.</param>
 /// <param name="Node">The node whose agent sent it.</param>
 /// <param name="Name">The receiver's name in <c>[[notifications]]</c>.</param>
-/// <param name="Delivered">True when the receiver took it.</param>
-/// <param name="Error">Why it did not; null when it did.</param>
+/// <param name="Delivered">True when the receiver accepted the notification.</param>
+/// <param name="Error">The cause of the failure; null when the notification was delivered.</param>
 public sealed record NotificationResult(string Cluster, string Node, string Name, bool Delivered, string? Error);
 
-/// <summary>Who wrote a line of a log.</summary>
+/// <summary>The program that wrote a log line.</summary>
 public enum LogSource
 {
     /// <summary>The node's agent.</summary>
@@ -20,23 +20,23 @@ public enum LogSource
 
 /// <summary>One line of <c>Get-PgClusterLog</c>.</summary>
 /// <param name="Cluster">The cluster's name.</param>
-/// <param name="Node">Where it was written.</param>
-/// <param name="Time">When, by that host's clock.</param>
-/// <param name="Source">Who wrote it.</param>
-/// <param name="Level">As its writer calls it: Information or Warning, LOG or FATAL.</param>
-/// <param name="Message">The text, cut off where a secret or a user's data could begin.</param>
+/// <param name="Node">The node that logged the line.</param>
+/// <param name="Time">The time, by that host's clock.</param>
+/// <param name="Source">The program that wrote the line.</param>
+/// <param name="Level">The severity in that program's terms, such as Information, Warning, LOG or FATAL.</param>
+/// <param name="Message">The text, truncated where a secret or user data could begin.</param>
 public sealed record ClusterLogEntry(string Cluster, string Node, DateTimeOffset Time, LogSource Source, string Level, string Message);
 
 /// <summary>One certificate of <c>New-PgClusterCertificate</c>.</summary>
-/// <param name="Name">Whose it is.</param>
-/// <param name="Role">What it may do: Member, Operator or Reader.</param>
-/// <param name="Hosts">The names and addresses at which it may serve.</param>
-/// <param name="Path">The folder with its ca.pem, host.pem and host.key.</param>
-/// <param name="ExpiresAt">When it ends.</param>
-/// <param name="IsNew">False for one that was there already, and was kept.</param>
+/// <param name="Name">The name of the host or user that the certificate identifies.</param>
+/// <param name="Role">The certificate role: Member, Operator or Reader.</param>
+/// <param name="Hosts">The host names and addresses for which the certificate is valid.</param>
+/// <param name="Path">The directory that contains ca.pem, host.pem and host.key.</param>
+/// <param name="ExpiresAt">When the certificate expires.</param>
+/// <param name="IsNew">False when an existing certificate was kept.</param>
 public sealed record ClusterCertificate(
     string Name, string Role, IReadOnlyList<string> Hosts, string Path, DateTimeOffset ExpiresAt, bool IsNew)
 {
-    /// <summary>The names and addresses at which it may serve.</summary>
+    /// <summary>The host names and addresses for which the certificate is valid.</summary>
     public IReadOnlyList<string> Hosts { get; init => field = Indexable.Of(value); } = Indexable.Of(Hosts);
 }

@@ -1,54 +1,54 @@
 namespace PgCluster;
 
-/// <summary>Whether every acknowledged commit outlives a loss, with the proof or the counter-example.</summary>
+/// <summary>Whether every acknowledged commit survives one simulated failure, with a proof or a counterexample.</summary>
 public sealed record DurabilityVerdict
 {
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>What is lost at once.</summary>
+    /// <summary>Whether one node or one failure domain fails.</summary>
     public DurabilityScope Scope { get; init; }
 
-    /// <summary>The node or failure domain that is lost.</summary>
+    /// <summary>The node or failure domain that fails.</summary>
     public required string Lost { get; init; }
 
-    /// <summary>The nodes that are lost with it.</summary>
+    /// <summary>All nodes that fail.</summary>
     public IReadOnlyList<string> LostNodes { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>True when a primary is left or elected, and it has every acknowledged commit.</summary>
+    /// <summary>True when the remaining or newly elected primary has every acknowledged commit.</summary>
     public bool Survives { get; init; }
 
-    /// <summary>Who is the primary afterwards; null when nobody, or when that depends on where the last commits were.</summary>
+    /// <summary>The primary after the failure; null when there is none, or when it depends on which standby had the last commits.</summary>
     public string? Primary { get; init; }
 
-    /// <summary>How many standbys a commit may wait for (N).</summary>
+    /// <summary>The number of standbys in synchronous_standby_names (N).</summary>
     public int N { get; init; }
 
-    /// <summary>How many of them it waits for (W).</summary>
+    /// <summary>The number of standbys that a commit waits for (W).</summary>
     public int W { get; init; }
 
-    /// <summary>How many of them have to vote in an election (R): R + W > N.</summary>
+    /// <summary>The number of listed standbys that must vote in an election (R), so that R + W > N.</summary>
     public int R { get; init; }
 
-    /// <summary>Which of them are left to vote.</summary>
+    /// <summary>The listed standbys that survive and can vote.</summary>
     public IReadOnlyList<string> Votes { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>Whether commits go on afterwards with the standbys that are left, without a change of the list.</summary>
+    /// <summary>True when commits continue after the failure without a change of synchronous_standby_names.</summary>
     public bool CommitsGoOn { get; init; }
 
-    /// <summary>The proof, or the counter-example.</summary>
+    /// <summary>The proof or the counterexample.</summary>
     public string Evidence { get; init; } = "";
 
-    /// <summary>What to do about it; empty when nothing.</summary>
+    /// <summary>The recommended action; empty when none is needed.</summary>
     public string Advice { get; init; } = "";
 }
 
-/// <summary>What may be lost at once.</summary>
+/// <summary>The extent of a simulated failure.</summary>
 public enum DurabilityScope
 {
     /// <summary>Any one node.</summary>
     Node = 0,
 
-    /// <summary>All nodes of any one failure domain; a node without one is a failure domain of its own.</summary>
+    /// <summary>All nodes of any one failure domain. A node without a failure domain counts as its own.</summary>
     Zone,
 }

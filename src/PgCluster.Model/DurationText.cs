@@ -3,18 +3,18 @@ using System.Globalization;
 
 namespace PgCluster;
 
-/// <summary>Durations as Go writes them: numbers with units, one after the other, such as 500ms, 5s, 1m30s, 1.5h.</summary>
+/// <summary>Parses and formats durations in Go's notation, such as 500ms, 5s, 1m30s and 1.5h.</summary>
 public static class DurationText
 {
     static readonly SearchValues<char> NumberCharacters = SearchValues.Create("0123456789.");
 
     static readonly (string Unit, decimal Ticks)[] Units =
     [
-        // Two letters before one: "ms" begins like "m".
+        // Two-letter units come first, because "ms" begins with "m".
         ("ns", 1m / TimeSpan.NanosecondsPerTick),
         ("ms", TimeSpan.TicksPerMillisecond),
         ("us", TimeSpan.TicksPerMicrosecond),
-        // The micro sign and the Greek letter look alike and are both in use.
+        // The micro sign and the Greek letter mu are indistinguishable and are both in use.
         ("\u00B5s", TimeSpan.TicksPerMicrosecond),
         ("\u03BCs", TimeSpan.TicksPerMicrosecond),
         ("h", TimeSpan.TicksPerHour),
@@ -22,12 +22,12 @@ public static class DurationText
         ("s", TimeSpan.TicksPerSecond),
     ];
 
-    /// <summary>What to say to somebody whose text <see cref="TryReadTyped"/> does not take.</summary>
+    /// <summary>The error message for text that <see cref="TryReadTyped"/> rejects.</summary>
     public const string Expected = "expected a duration such as 30 (seconds), 30s, 5m, 1h30m or 00:05:00";
 
     /// <summary>
-    /// Reads what people type: a number alone is seconds; 30s, 5m, 1m30s, 2d and 00:05:00 are what they look like, in any letter case and
-    /// with blanks between. Null when the text is none of it.
+    /// Parses a duration that a user typed, such as 30s, 5m, 1m30s, 2d or 00:05:00. A bare number means seconds. Case and spaces are
+    /// ignored. Returns null for invalid text.
     /// </summary>
     /// <param name="text">The text as it was typed.</param>
     public static TimeSpan? TryReadTyped(string text)
@@ -36,7 +36,7 @@ public static class DurationText
         var typed = text.Replace(" ", "", StringComparison.Ordinal).ToLowerInvariant();
         if (typed.IndexOf(':', StringComparison.Ordinal) is >= 0 and var colon)
         {
-            // .NET takes 24:00:00 for 24 days.
+            // .NET parses 24:00:00 as 24 days.
             var isDays = int.TryParse(typed.AsSpan(0, colon), NumberStyles.None, CultureInfo.InvariantCulture, out var hours) && hours > 23;
             return !isDays && TimeSpan.TryParse(typed, CultureInfo.InvariantCulture, out var clock) ? clock : null;
         }
@@ -50,8 +50,8 @@ public static class DurationText
         return TryParse(typed.Length > 0 && (char.IsAsciiDigit(typed[^1]) || typed[^1] == '.') ? typed + "s" : typed);
     }
 
-    /// <summary>Reads a duration; null when the text is none, is finer than 100 ns, or is longer than a hundred years.</summary>
-    /// <param name="text">For example 1m30s. A sign may stand before it; 0 needs no unit.</param>
+    /// <summary>Parses a duration. Returns null when the text is invalid, finer than 100 ns, or longer than a hundred years.</summary>
+    /// <param name="text">For example 1m30s. It may have a sign, and 0 needs no unit.</param>
     public static TimeSpan? TryParse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -89,7 +89,7 @@ public static class DurationText
         return ticks != decimal.Truncate(ticks) || ticks > HundredYears ? null : TimeSpan.FromTicks((long)(negative ? -ticks : ticks));
     }
 
-    /// <summary>Writes a duration in the shortest units that say it exactly.</summary>
+    /// <summary>Formats a duration exactly, in its shortest form.</summary>
     /// <param name="duration">Any duration.</param>
     public static string Format(TimeSpan duration)
     {

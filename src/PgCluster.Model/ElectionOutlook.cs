@@ -1,26 +1,26 @@
 namespace PgCluster;
 
-/// <summary>Who would lead a cluster next, and why nobody else.</summary>
+/// <summary>The result of a simulated election: the next leader, and why the other nodes would not be chosen.</summary>
 public sealed record ElectionOutlook
 {
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>Who leads now; null when nobody does.</summary>
+    /// <summary>The current leader; null when there is none.</summary>
     public string? Leader { get; init; }
 
-    /// <summary>Who would lead next; null when nobody may.</summary>
+    /// <summary>The node that would be elected; null when no node is eligible.</summary>
     public string? Winner { get; init; }
 
     /// <summary>True when the winner is known to have every acknowledged commit.</summary>
     public bool Vouched { get; init; }
 
-    /// <summary>True while no election is held: automatic failover is off or suspended.</summary>
+    /// <summary>True when no election would be held, because automatic failover is off or suspended.</summary>
     public bool Suspended { get; init; }
 
-    /// <summary>Why, in words.</summary>
+    /// <summary>The explanation of the result.</summary>
     public string Evidence { get; init; } = "";
 
-    /// <summary>Every node, the best first, with what speaks for or against it.</summary>
+    /// <summary>Every node, the best first, with the reasons for its rank or exclusion.</summary>
     public IReadOnlyList<CandidateVerdict> Candidates { get; init => field = Indexable.Of(value); } = [];
 }

@@ -1,42 +1,42 @@
 namespace PgCluster;
 
-/// <summary>What was asked of a failover.</summary>
+/// <summary>The options of a planned or forced failover.</summary>
 public sealed record FailoverRequest
 {
-    /// <summary>The node to promote; null for the best.</summary>
+    /// <summary>The node to promote; null for the best candidate.</summary>
     public string? Target { get; init; }
 
-    /// <summary>Go on although the primary is gone.</summary>
+    /// <summary>True to allow a forced failover when the primary is down, and to continue despite checks that allow it.</summary>
     public bool Force { get; init; }
 
-    /// <summary>Go on although nobody can vouch for every acknowledged commit.</summary>
+    /// <summary>True to continue even if the target may lack acknowledged commits.</summary>
     public bool AllowDataLoss { get; init; }
 
-    /// <summary>What to do with sessions that would keep a pooler from pausing.</summary>
+    /// <summary>How to treat sessions that would block the pause of a pooler.</summary>
     public BlockerPolicy BlockerPolicy { get; init; }
 
     /// <summary>
-    /// Key of a lock that the caller holds already, as pgsql-cluster-manager's client does; its pauses stay in its hands. Null to take the
-    /// lock.
+    /// The etcd key of a cluster lock that the caller already holds, as the client of pgsql-cluster-manager does. That caller also pauses
+    /// and resumes the poolers. Null to acquire the lock.
     /// </summary>
     public string? HeldLockKey { get; init; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the history.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>user@host of who asks.</summary>
+    /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
 }
 
-/// <summary>What to do with sessions that would keep a pooler from pausing.</summary>
+/// <summary>How a failover treats sessions that would block the pause of a pooler.</summary>
 public enum BlockerPolicy
 {
-    /// <summary>Pause anyway and wait for them, at most the pause timeout.</summary>
+    /// <summary>Start the pause and wait for the sessions, up to the pause timeout.</summary>
     Wait = 0,
 
-    /// <summary>Refuse before anything is paused.</summary>
+    /// <summary>Refuse the failover before any pooler is paused.</summary>
     Abort,
 
-    /// <summary>Terminate them when half of the pause timeout is over.</summary>
+    /// <summary>Terminate the sessions after half of the pause timeout.</summary>
     Terminate,
 }

@@ -1,37 +1,37 @@
 namespace PgCluster;
 
-/// <summary>A change that is planned and has not begun. It runs once.</summary>
+/// <summary>A planned change that has not started. It can be run once.</summary>
 public interface IOperation
 {
-    /// <summary>What it would do. It has steps exactly when it may run and there is something to do.</summary>
+    /// <summary>The plan. It has steps only when no check failed and a change is needed.</summary>
     OperationPlan Plan { get; }
 
-    /// <summary>Runs exactly the steps of the plan. What goes wrong in them is in the report.</summary>
-    /// <param name="observer">Is told of each step; null for nobody.</param>
-    /// <param name="cancellationToken">Asks the run to stop and undo; not heard after the point of no return.</param>
-    /// <exception cref="PgClusterException">The plan is refused, has no steps or has been run; nothing was changed.</exception>
+    /// <summary>Runs exactly the steps of the plan. A failed step is recorded in the report, not thrown.</summary>
+    /// <param name="observer">Receives the progress of each step; may be null.</param>
+    /// <param name="cancellationToken">Stops the run and undoes its steps. Ignored after the point of no return.</param>
+    /// <exception cref="PgClusterException">The plan is refused, has no steps or has already run. Nothing was changed.</exception>
     Task<OperationReport> RunAsync(IOperationObserver? observer, CancellationToken cancellationToken);
 }
 
-/// <summary>An operation that knows more than plans and reports have room for.</summary>
+/// <summary>An operation with details beyond those in its plan and report.</summary>
 public interface IOperation<out T> : IOperation
 {
-    /// <summary>What is particular to its kind.</summary>
+    /// <summary>The details that are specific to this kind of operation.</summary>
     T Details { get; }
 }
 
-/// <summary>What follows from plans and reports. No properties of theirs, because those are printed and written as JSON.</summary>
+/// <summary>Values derived from plans and reports. They are extensions, because properties would be printed and written as JSON.</summary>
 public static class OperationFacts
 {
     extension(OperationPlan plan)
     {
-        /// <summary>True when it may run and would change nothing.</summary>
+        /// <summary>True when no check failed and no change is needed.</summary>
         public bool HasNothingToDo => plan.Steps.Count == 0 && plan.Refusal is null;
 
-        /// <summary>True when it moves an application to another database, or back.</summary>
+        /// <summary>True for a database move or its rollback.</summary>
         public bool IsDatabaseMove => OperationKinds.IsDatabaseMove(plan.Kind);
 
-        /// <summary>The checks that failed, as an error; null when the plan may run.</summary>
+        /// <summary>The failed checks as an error; null when the plan may run.</summary>
         public PgClusterException? Refusal
         {
             get
@@ -41,7 +41,7 @@ public static class OperationFacts
                     return null;
                 }
 
-                // In a cluster one fault fails several checks. In a move each check names objects of its own.
+                // In a cluster, one fault fails several checks. In a database move, each check lists different objects.
                 var more = plan.IsDatabaseMove ? string.Concat(others.Select(c => $"; {c.InOneLine()}"))
                     : others.Length > 0 ? $" (also: {string.Join(", ", others.Select(c => c.Name))})" : "";
                 return new PgClusterException(
@@ -50,14 +50,14 @@ public static class OperationFacts
         }
     }
 
-    /// <summary>The nodes on which steps of that name were done, joined by commas.</summary>
+    /// <summary>The nodes on which steps of that name succeeded, joined by commas.</summary>
     public static string DoneOn(this OperationReport report, string step) =>
         report.Steps.Where(s => s is { Phase: StepPhase.Run, Succeeded: true } && s.Name == step).Select(s => s.Node)
             .ToArray() is [_, ..] nodes
             ? string.Join(", ", nodes)
             : "none";
 
-    /// <summary>Name, evidence and remedy.</summary>
+    /// <summary>The check's name, evidence and remedy in one line.</summary>
     public static string InOneLine(this PreflightCheck check) =>
         $"{check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}";
 }

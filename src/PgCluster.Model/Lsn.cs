@@ -3,8 +3,8 @@ using System.Globalization;
 namespace PgCluster;
 
 /// <summary>
-/// A position in the write-ahead log, in bytes from its beginning. Written and read as PostgreSQL does: two hexadecimal
-/// numbers with a slash, <c>16/B374D848</c> (pg_lsn).
+/// A position in the write-ahead log. Its text form is that of pg_lsn: two hexadecimal numbers separated by a slash, such as
+/// <c>16/B374D848</c>.
 /// </summary>
 /// <param name="Value">Bytes from the beginning of the log.</param>
 public readonly record struct Lsn(ulong Value) : IComparable<Lsn>
@@ -12,12 +12,12 @@ public readonly record struct Lsn(ulong Value) : IComparable<Lsn>
     /// <summary>The invalid position, 0/0: PostgreSQL's InvalidXLogRecPtr.</summary>
     public static Lsn Zero => default;
 
-    /// <summary>Reads PostgreSQL's text form.</summary>
+    /// <summary>Parses PostgreSQL's text form.</summary>
     /// <exception cref="FormatException">The text is not two hexadecimal numbers of at most 32 bits with a slash between.</exception>
     public static Lsn Parse(string text) =>
         TryParse(text, out var lsn) ? lsn : throw new FormatException($"'{text}' is not an LSN; expected the form 16/B374D848");
 
-    /// <summary>Reads PostgreSQL's text form; false when it is anything else.</summary>
+    /// <summary>Parses PostgreSQL's text form. Returns false for any other text.</summary>
     public static bool TryParse(string? text, out Lsn lsn)
     {
         lsn = default;

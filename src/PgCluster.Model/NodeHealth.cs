@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>The three views of a node's health side by side: of this caller, of the quorum, and of the administrator.</summary>
+/// <summary>Three views of a node's health: the caller's, the health observers', and the administrative state.</summary>
 public sealed record NodeHealth
 {
     /// <summary>The cluster's name.</summary>
@@ -9,81 +9,80 @@ public sealed record NodeHealth
     /// <summary>The node's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>As this caller sees it, looked at now.</summary>
+    /// <summary>The result of the caller's own probe.</summary>
     public HealthState Local { get; init; }
 
-    /// <summary>As the observers agree.</summary>
+    /// <summary>The health observers' verdict.</summary>
     public HealthState Consensus { get; init; }
 
     /// <summary>
-    /// What an administrator decided: Normal, NoFailover for a node that must never be promoted, or Suspended for one that is out of
-    /// service.
+    /// The administrative state: Normal, NoFailover for a node that must never be promoted, or Suspended for one that is out of service.
     /// </summary>
     public string Administrative { get; init; } = "Normal";
 
-    /// <summary>Who has taken the node out of service, until when and why, in words; null while it is in service.</summary>
+    /// <summary>The user, end time and reason when the node is out of service; otherwise null.</summary>
     public string? Suspended { get; init; }
 
-    /// <summary>Observers that saw the node well within health.failover_timeout.</summary>
+    /// <summary>The number of observers with a successful probe of the node within health.failover_timeout.</summary>
     public int HealthyVotes { get; init; }
 
-    /// <summary>How many of these make it healthy.</summary>
+    /// <summary>The number of healthy votes that the node needs.</summary>
     public int Needed { get; init; }
 
-    /// <summary>How many observers have a vote.</summary>
+    /// <summary>The number of observers that have a vote.</summary>
     public int Voters { get; init; }
 
-    /// <summary>Milliseconds this caller's look took.</summary>
+    /// <summary>The duration of the caller's probe in milliseconds.</summary>
     public double LatencyMs { get; init; }
 
-    /// <summary>What this caller's look found, in words.</summary>
+    /// <summary>The finding of the caller's probe.</summary>
     public string Evidence { get; init; } = "";
 
-    /// <summary>Each voter's word, by name.</summary>
+    /// <summary>Each observer's vote, sorted by name.</summary>
     public IReadOnlyList<NodeVote> Votes { get; init => field = Indexable.Of(value); } = [];
 }
 
-/// <summary>Whether a node is well, in the eyes of one observer or of the quorum.</summary>
+/// <summary>The health of a node, according to one observer or to their quorum.</summary>
 public enum HealthState
 {
-    /// <summary>Nobody can say: not looked at yet, or too few observers speak at present.</summary>
+    /// <summary>The node has not been probed yet, or too few observers are reporting.</summary>
     Unknown = 0,
 
-    /// <summary>Its agent and its PostgreSQL answer, and PostgreSQL accepts connections.</summary>
+    /// <summary>The agent and PostgreSQL respond, and PostgreSQL accepts connections.</summary>
     Healthy,
 
-    /// <summary>It was looked at and is not well.</summary>
+    /// <summary>The probes of the node fail.</summary>
     Unhealthy,
 }
 
-/// <summary>What one observer says of one node.</summary>
+/// <summary>One observer's vote on the health of one node.</summary>
 public sealed record NodeVote
 {
     /// <summary>The observer's name.</summary>
     public required string Observer { get; init; }
 
-    /// <summary>True when it saw the node well within health.failover_timeout.</summary>
+    /// <summary>True when a probe succeeded within health.failover_timeout.</summary>
     public bool Healthy { get; init; }
 
-    /// <summary>True when it has looked at all within health.failover_timeout.</summary>
+    /// <summary>True when the observer has probed the node within health.failover_timeout, with any result.</summary>
     public bool Fresh { get; init; }
 
-    /// <summary>Seconds since it last looked; null when it never did.</summary>
+    /// <summary>Seconds since the last probe; null when there was none.</summary>
     public double? AttemptAgeSeconds { get; init; }
 
-    /// <summary>Seconds since it last saw the node well; null when it never did.</summary>
+    /// <summary>Seconds since the last successful probe; null when there was none.</summary>
     public double? SuccessAgeSeconds { get; init; }
 
-    /// <summary>True when the node's agent answered its last look.</summary>
+    /// <summary>True when the node's agent responded to the last probe.</summary>
     public bool AgentAnswers { get; init; }
 
-    /// <summary>True when the node's PostgreSQL answered its last look.</summary>
+    /// <summary>True when the node's PostgreSQL responded to the last probe.</summary>
     public bool PostgresAnswers { get; init; }
 
-    /// <summary>Milliseconds its last look took.</summary>
+    /// <summary>The duration of the last probe in milliseconds.</summary>
     public double LatencyMs { get; init; }
 
-    /// <summary>What its last look found, in words.</summary>
+    /// <summary>The finding of the last probe.</summary>
     public string Evidence { get; init; } = "";
 
     /// <inheritdoc/>

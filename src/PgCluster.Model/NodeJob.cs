@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PgCluster;
 
-/// <summary>Long work that an agent does on its node beside its main loop. A node runs at most one job at a time.</summary>
+/// <summary>A long task that an agent runs in the background. A node runs at most one job at a time.</summary>
 public sealed record NodeJob
 {
     /// <summary>Identifies the job among those of its node.</summary>

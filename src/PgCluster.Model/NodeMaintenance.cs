@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>How the maintenance of one node went, and what clients felt of it.</summary>
+/// <summary>The result of the maintenance of one node, and its effect on clients.</summary>
 public sealed record NodeMaintenance
 {
     /// <summary>The cluster's name.</summary>
@@ -9,24 +9,24 @@ public sealed record NodeMaintenance
     /// <summary>The node.</summary>
     public required string Name { get; init; }
 
-    /// <summary>True when the work was done and the node is back in service and ready.</summary>
+    /// <summary>True when the work succeeded, and the node is back in service and ready.</summary>
     public bool Succeeded => Error is null;
 
-    /// <summary>The node that the primary was moved to; null when it did not move.</summary>
+    /// <summary>The new primary; null when no failover was needed.</summary>
     public string? NewPrimary { get; init; }
 
     /// <summary>Seconds from taking the node out of service until it was ready, or until it failed.</summary>
     public double DurationSeconds { get; init; }
 
-    /// <summary>Seconds for which the poolers held clients back.</summary>
+    /// <summary>Seconds for which the poolers were paused.</summary>
     public double PausedSeconds { get; init; }
 
-    /// <summary>What test writers saw meanwhile; null when none ran, or their rows could not be read back.</summary>
+    /// <summary>The measurements of the test writers; null when none ran, or their rows could not be verified.</summary>
     public WriteGapReport? Clients { get; init; }
 
-    /// <summary>What the script block returned.</summary>
+    /// <summary>The output of the script block.</summary>
     public IReadOnlyList<object> Output { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>What went wrong; null when nothing did.</summary>
+    /// <summary>The error message; null when there was no error.</summary>
     public string? Error { get; init; }
 }

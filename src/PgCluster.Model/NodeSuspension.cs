@@ -3,8 +3,8 @@ using System.Globalization;
 namespace PgCluster;
 
 /// <summary>
-/// A node out of service: never promoted, not read from, no commit waits for it. What runs on it goes on, and a primary stays the primary
-/// until it is moved.
+/// A node that is out of service. It is not promoted, chosen for reads or used as a synchronous standby. Its processes keep running, and a
+/// primary stays the primary until a failover.
 /// </summary>
 public sealed record NodeSuspension
 {
@@ -14,63 +14,66 @@ public sealed record NodeSuspension
     /// <summary>The node.</summary>
     public required string Name { get; init; }
 
-    /// <summary>user@host of who asked for it.</summary>
+    /// <summary>The user who took the node out of service, as user@host.</summary>
     public required string Owner { get; init; }
 
-    /// <summary>Why.</summary>
+    /// <summary>The reason that the user gave.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>Since when, by the owner's clock.</summary>
+    /// <summary>The start time, by the owner's clock.</summary>
     public required DateTimeOffset Since { get; init; }
 
     /// <summary>
-    /// Until when, by the owner's clock; etcd ends it by its own, or else an agent a minute later. Null when only a person ends it.
+    /// The end time, by the owner's clock; null when an operator must resume the node. etcd expires the record by its own clock; failing
+    /// that, an agent deletes it a minute later.
     /// </summary>
     public DateTimeOffset? Until { get; init; }
 
-    /// <summary>True when it has given its role to another node, and is a spare until it is back in service.</summary>
+    /// <summary>True when the node was drained: another node has its replication role, and it is a Spare until it is resumed.</summary>
     public bool HandsOver { get; init; }
 
-    /// <summary>After a drain: the client sessions that were left when its time was over. Null when nothing was drained.</summary>
+    /// <summary>The client sessions that remained at the drain timeout; null when sessions were not drained.</summary>
     public IReadOnlyList<ClientSession>? Sessions { get; init => field = Indexable.Of(value); }
 
-    /// <summary>Who, until when and why.</summary>
+    /// <summary>The user, end time and reason.</summary>
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"{(HandsOver ? "drained" : "suspended")} by {Owner}{(Until is { } until ? $" until {until.ToUniversalTime():u}" : "")}: "
             + $"{Why}");
 }
 
-/// <summary>What was asked when a node is to be taken out of service.</summary>
+/// <summary>The options for taking a node out of service.</summary>
 public sealed record NodeSuspensionRequest
 {
     /// <summary>The node.</summary>
     public required string Node { get; init; }
 
-    /// <summary>For how long; null until a person resumes it.</summary>
+    /// <summary>The duration; null to last until an operator resumes the node.</summary>
     public TimeSpan? Length { get; init; }
 
-    /// <summary>Move the primary away from it, and wait until no client session is left on it.</summary>
+    /// <summary>True to fail over if the node is the primary, and to wait until it has no client sessions.</summary>
     public bool Drain { get; init; }
 
-    /// <summary>Give its role to another node, and move the primary away from it: it is a spare until it is back in service.</summary>
+    /// <summary>
+    /// True to give the node's replication role to another node, and to fail over if it is the primary. It becomes a Spare.
+    /// </summary>
     public bool HandsOver { get; init; }
 
     /// <summary>
-    /// How long all of it may take; what has been done is undone then, but for a primary that has moved. Null for as long as its steps may.
+    /// The timeout of the whole operation; null for only the timeouts of its steps. On expiry, all steps except a failover are undone.
     /// </summary>
     public TimeSpan? Limit { get; init; }
 
-    /// <summary>How long to wait for the sessions.</summary>
+    /// <summary>How long to wait for client sessions to finish.</summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Go on although commits will wait for fewer standbys than the policy asks for.</summary>
+    /// <summary>True to continue even if fewer synchronous standbys remain than the configuration requests.</summary>
     public bool Force { get; init; }
 
-    /// <summary>Why; others are told.</summary>
+    /// <summary>The reason, which other users see.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>user@host of who asks.</summary>
+    /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
 
     /// <summary>True when the server stops in any case. A refusal would only turn the planned failover into an automatic one.</summary>

@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>The values of <see cref="OperationReport.Kind"/>. The history and users' scripts have them, so they never change.</summary>
+/// <summary>The values of <see cref="OperationReport.Kind"/>. The history and users' scripts contain them, so they never change.</summary>
 internal static class OperationKinds
 {
     public const string Failover = "failover";
@@ -33,9 +33,7 @@ internal static class OperationKinds
     public static bool IsDatabaseMove(string kind) => kind is DatabaseMove or DatabaseMoveRollback;
 }
 
-/// <summary>
-/// The steps that summaries and pictures look up in a report, where a step has only its name. What an operation does never depends on one.
-/// </summary>
+/// <summary>The step names that summaries and pictures look up in a report. No operation's behavior depends on them.</summary>
 internal static class StepNames
 {
     public const string Back = "back";

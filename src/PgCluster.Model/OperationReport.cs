@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>An operation after it happened; also the entry of the history.</summary>
+/// <summary>The result of an operation, which is also its entry in the history.</summary>
 public sealed record OperationReport
 {
     /// <summary>The plan's id.</summary>
@@ -12,89 +12,91 @@ public sealed record OperationReport
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>How it ended.</summary>
+    /// <summary>The outcome.</summary>
     public required OperationOutcome Outcome { get; init; }
 
-    /// <summary>The primary before; null when there was none.</summary>
+    /// <summary>The primary before the operation; null when there was none.</summary>
     public string? OldPrimary { get; init; }
 
-    /// <summary>The primary after; null when there is none.</summary>
+    /// <summary>The primary after the operation; null when there is none.</summary>
     public string? NewPrimary { get; init; }
 
-    /// <summary>The node it was about, several joined by commas; null when it was about the cluster.</summary>
+    /// <summary>The nodes concerned, joined by commas; null when the operation concerned the whole cluster.</summary>
     public string? Node { get; init; }
 
-    /// <summary>True when the old primary was gone.</summary>
+    /// <summary>True for a forced failover.</summary>
     public bool Forced { get; init; }
 
-    /// <summary>Timeline after; 0 when unknown.</summary>
+    /// <summary>The timeline after the operation; 0 when unknown.</summary>
     public int Timeline { get; init; }
 
-    /// <summary>LSN of the old primary's shutdown checkpoint that the new one was proven to have; null when none.</summary>
+    /// <summary>
+    /// The LSN of the old primary's shutdown checkpoint, which the new primary was verified to have; null when there is none.
+    /// </summary>
     public string? SwitchLsn { get; init; }
 
-    /// <summary>Why, as the person who asked said it.</summary>
+    /// <summary>The reason that the user or agent gave.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>user@host of who asked.</summary>
+    /// <summary>The user who ran the operation, as user@host.</summary>
     public string Actor { get; init; } = "";
 
-    /// <summary>In the history: the name in the certificate it was done with; null without one.</summary>
+    /// <summary>The name in the caller's certificate; null without a certificate. Only the history has it.</summary>
     public string? Certificate { get; init; }
 
-    /// <summary>When it began, by the caller's clock.</summary>
+    /// <summary>The start time, by the caller's clock.</summary>
     public required DateTimeOffset StartedAt { get; init; }
 
-    /// <summary>Seconds from beginning to end.</summary>
+    /// <summary>The duration in seconds.</summary>
     public double DurationSeconds { get; init; }
 
-    /// <summary>Seconds from the first pooler's pause to the last one's resume; null when nothing was paused.</summary>
+    /// <summary>Seconds from pausing the first pooler to resuming the last; null when no pooler was paused.</summary>
     public double? PausedSeconds { get; init; }
 
-    /// <summary>Longest time between two commits that clients saw, in seconds; null when it was not measured.</summary>
+    /// <summary>The longest time between two acknowledged commits, in seconds; null when it was not measured.</summary>
     public double? WriteGapSeconds { get; init; }
 
-    /// <summary>Every step, undo included, in the order they ran.</summary>
+    /// <summary>Every step, including undo steps, in the order of execution.</summary>
     public required IReadOnlyList<StepReport> Steps { get; init => field = Indexable.Of(value); }
 
-    /// <summary>What went wrong; null when nothing did.</summary>
+    /// <summary>The error message; null when there was no error.</summary>
     public string? Error { get; init; }
 
-    /// <summary>Reason of <see cref="Error"/>; null when nothing went wrong.</summary>
+    /// <summary>The reason code of <see cref="Error"/>; null when there was no error.</summary>
     public Reason? ErrorReason { get; init; }
 
-    /// <summary>What to do about the error; null when the default for the reason applies. The history does not store it.</summary>
+    /// <summary>The recommended action; null when the default for the reason applies. The history does not store it.</summary>
     internal string? Remedy { get; init; }
 
-    /// <summary>Known only to the process that ran it: the history does not keep it.</summary>
+    /// <summary>The plan. Only the process that ran the operation has it.</summary>
     internal OperationPlan? Plan { get; init; }
 }
 
-/// <summary>How an operation ended.</summary>
+/// <summary>The outcome of an operation.</summary>
 public enum OperationOutcome
 {
-    /// <summary>Every step was done.</summary>
+    /// <summary>Every step succeeded.</summary>
     Succeeded = 0,
 
-    /// <summary>A step failed and everything done before was undone.</summary>
+    /// <summary>A step failed, and all earlier steps were undone.</summary>
     RolledBack,
 
-    /// <summary>A step failed and something could not be undone, or the change stands incomplete: a person has to look.</summary>
+    /// <summary>A step failed, and the change is incomplete or could not be undone. An operator must intervene.</summary>
     NeedsOperator,
 }
 
-/// <summary>How one step went.</summary>
+/// <summary>The result of one step.</summary>
 /// <param name="Name">The plan step's name.</param>
-/// <param name="Phase">The step, its undo, or what it gives back at the end.</param>
-/// <param name="Node">The node or pooler it touched.</param>
-/// <param name="StartedSeconds">Seconds after the operation began.</param>
-/// <param name="ElapsedSeconds">Seconds it took.</param>
-/// <param name="Succeeded">True when it did what it should.</param>
-/// <param name="Detail">What it saw or did, with numbers; the error when it failed.</param>
+/// <param name="Phase">Whether this is the step, its undo, or the final release of its resources.</param>
+/// <param name="Node">The affected node or pooler.</param>
+/// <param name="StartedSeconds">The start, in seconds after the operation began.</param>
+/// <param name="ElapsedSeconds">The duration in seconds.</param>
+/// <param name="Succeeded">True when the step succeeded.</param>
+/// <param name="Detail">The step's findings or actions, or the error when it failed.</param>
 public sealed record StepReport(
     string Name, StepPhase Phase, string Node, double StartedSeconds, double ElapsedSeconds, bool Succeeded, string Detail = "");
 
-/// <summary>What a line of a report did with its step.</summary>
+/// <summary>The phase of a step in a report.</summary>
 public enum StepPhase
 {
     /// <summary>The step itself.</summary>
@@ -103,16 +105,16 @@ public enum StepPhase
     /// <summary>The undo of a step.</summary>
     Undo,
 
-    /// <summary>What a step took and gives back at the end in any case: the lock.</summary>
+    /// <summary>The release of a resource that the step acquired, such as the cluster lock. It runs after success and failure.</summary>
     Release,
 }
 
-/// <summary>Is told how an operation goes. Must not throw and must not wait.</summary>
+/// <summary>Receives the progress of an operation. Implementations must not throw or block.</summary>
 public interface IOperationObserver
 {
-    /// <summary>A step or the undo of one begins.</summary>
+    /// <summary>Called when a step or its undo starts.</summary>
     void StepStarting(PlanStep step, StepPhase phase);
 
-    /// <summary>A step or the undo of one is over.</summary>
+    /// <summary>Called when a step or its undo has finished.</summary>
     void StepFinished(StepReport step);
 }

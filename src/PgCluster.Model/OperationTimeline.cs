@@ -2,7 +2,7 @@ using static System.FormattableString;
 
 namespace PgCluster;
 
-/// <summary>The steps of an operation on an axis of time.</summary>
+/// <summary>The steps of an operation on a time axis.</summary>
 /// <param name="report">The operation.</param>
 public sealed class OperationTimeline(OperationReport report)
 {
@@ -13,7 +13,7 @@ public sealed class OperationTimeline(OperationReport report)
 
     internal double Seconds => report.Steps.Select(End).Append(report.DurationSeconds).Max();
 
-    /// <summary>Null also for a handover: its clients waited somewhere inside one step.</summary>
+    /// <summary>The span of the pause. Null also for the drain of a node, whose pause lies inside a single step.</summary>
     internal (double From, double To)? Pause =>
         report.PausedSeconds is { } seconds && (IsDatabaseMove ? Find(StepNames.Stop, StepNames.Fence) : Find(StepNames.Pause)) is { } first
             ? (first.StartedSeconds, first.StartedSeconds + seconds)
@@ -21,8 +21,8 @@ public sealed class OperationTimeline(OperationReport report)
 
     internal StepReport? PointOfNoReturn => report.Outcome == OperationOutcome.RolledBack ? null : Find(StepNames.Promote, StepNames.Flip);
 
-    /// <summary>A line with a bar for each step, shaded where clients waited; empty when there are not several steps in a row.</summary>
-    /// <param name="width">Columns of the terminal.</param>
+    /// <summary>Draws a bar for each step, shaded where clients waited. Empty unless the report has a sequence of several steps.</summary>
+    /// <param name="width">The width of the terminal in columns.</param>
     public string ToBars(int width)
     {
         if (!IsSequence || report.Steps.Count < 2)

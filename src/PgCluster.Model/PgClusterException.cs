@@ -1,24 +1,24 @@
 namespace PgCluster;
 
-/// <summary>The one exception of this product: a reason that code can act on, and a message that a person can.</summary>
+/// <summary>The exception for all PgCluster errors, with a reason code for programs and a message for users.</summary>
 public sealed class PgClusterException : Exception
 {
-    /// <summary>Makes an error with its reason.</summary>
-    /// <param name="reason">What code decides by.</param>
-    /// <param name="message">What is wrong and with what; never a secret.</param>
-    /// <param name="inner">What caused it, if anything did.</param>
+    /// <summary>Creates an error with a reason code.</summary>
+    /// <param name="reason">The reason code.</param>
+    /// <param name="message">The description of the error. It must not contain a secret.</param>
+    /// <param name="inner">The underlying exception, if any.</param>
     public PgClusterException(Reason reason, string message, Exception? inner = null)
         : base(VisibleText.Of(message), inner) => Reason = reason;
 
-    /// <summary>What code decides by.</summary>
+    /// <summary>The reason code. Programs should test this instead of the message.</summary>
     public Reason Reason { get; }
 
-    /// <summary>The node, pooler, file or option concerned; null when it is the cluster as a whole.</summary>
+    /// <summary>The node, pooler, file or option concerned; null for the whole cluster.</summary>
     public string? Target { get; init; }
 
     /// <summary>
-    /// What to do in this case; null when the usual advice for its reason holds. An error that wraps one with the same reason has that
-    /// error's remedy, unless it is given its own.
+    /// The recommended action; null when the default for the reason applies. Unless it is set, it is inherited from an inner exception with
+    /// the same reason.
     /// </summary>
     public string? Remedy
     {

@@ -1,24 +1,24 @@
 namespace PgCluster;
 
-/// <summary>A playground and where everything of it is.</summary>
+/// <summary>A playground with its files, addresses and processes.</summary>
 public sealed record PlaygroundInfo
 {
-    /// <summary>The playground's name; also its cluster's.</summary>
+    /// <summary>The name of the playground and of its cluster.</summary>
     public required string Name { get; init; }
 
-    /// <summary>What holds its cluster together.</summary>
+    /// <summary>The cluster manager.</summary>
     public ClusterManager Manager { get; init; }
 
-    /// <summary>Directory that holds all of it.</summary>
+    /// <summary>The directory that contains all of the playground's files.</summary>
     public required string Path { get; init; }
 
-    /// <summary>Configuration file of its cluster.</summary>
+    /// <summary>The cluster's configuration file.</summary>
     public required string ConfigFile { get; init; }
 
-    /// <summary>libpq URI of the application pooler, with the password of the role app.</summary>
+    /// <summary>The libpq URI of the application's pooler, with the password of the SQL role app.</summary>
     public required string ClientUri { get; init; }
 
-    /// <summary>libpq's password file with all its roles, for PGPASSFILE.</summary>
+    /// <summary>The libpq password file for all SQL roles, to be used as PGPASSFILE.</summary>
     public string PasswordFile { get; init; } = "";
 
     /// <summary>etcd's client endpoints.</summary>
@@ -27,34 +27,34 @@ public sealed record PlaygroundInfo
     /// <summary>The PostgreSQL servers.</summary>
     public required IReadOnlyList<PlaygroundServer> Servers { get; init => field = Indexable.Of(value); }
 
-    /// <summary>The poolers: one beside each node, and the application's.</summary>
+    /// <summary>The poolers: one for each node, and one for the application.</summary>
     public required IReadOnlyList<PlaygroundPooler> Poolers { get; init => field = Indexable.Of(value); }
 
-    /// <summary>Every process of it, with its pid when it runs.</summary>
+    /// <summary>All processes of the playground.</summary>
     public required IReadOnlyList<PlaygroundProcess> Processes { get; init => field = Indexable.Of(value); }
 
-    /// <summary>True when every process runs.</summary>
+    /// <summary>True when every process is running.</summary>
     public bool Running { get; init; }
 }
 
 /// <summary>A PostgreSQL server of a playground.</summary>
 /// <param name="Name">The node's name.</param>
-/// <param name="Uri">libpq URI that leads straight to it, with the superuser's password.</param>
-/// <param name="Pid">Process id of its postmaster; 0 when it does not run.</param>
-/// <param name="DataDirectory">Its data directory; with Pacemaker as its host has it.</param>
-/// <param name="Agent">host:port of its agent.</param>
-/// <param name="Http">Base address of its agent's HTTP endpoints.</param>
+/// <param name="Uri">The libpq URI for a direct connection, with the superuser's password.</param>
+/// <param name="Pid">The postmaster's process id; 0 when it is not running.</param>
+/// <param name="DataDirectory">The data directory. With Pacemaker, this is the path on the simulated host.</param>
+/// <param name="Agent">The agent's address as host:port.</param>
+/// <param name="Http">The base URL of the agent's HTTP endpoints.</param>
 public sealed record PlaygroundServer(string Name, string Uri, int Pid, string DataDirectory, string Agent, string Http);
 
 /// <summary>A PgBouncer of a playground.</summary>
 /// <param name="Name">The pooler's name.</param>
-/// <param name="Uri">libpq URI of its clients.</param>
+/// <param name="Uri">The libpq URI for clients.</param>
 /// <param name="Pid">Process id; 0 when it does not run.</param>
-/// <param name="ConfigFile">The rendered ini file.</param>
+/// <param name="ConfigFile">The generated ini file.</param>
 public sealed record PlaygroundPooler(string Name, string Uri, int Pid, string ConfigFile);
 
 /// <summary>A process of a playground.</summary>
-/// <param name="Name">What it is, for example agent-pg01.</param>
+/// <param name="Name">The process's name, for example agent-pg01.</param>
 /// <param name="Pid">Process id; 0 when it does not run.</param>
-/// <param name="LogFile">Where it logs to.</param>
+/// <param name="LogFile">The process's log file.</param>
 public sealed record PlaygroundProcess(string Name, int Pid, string LogFile);

@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>One PgBouncer of a cluster and what the process that keeps it says.</summary>
+/// <summary>One PgBouncer of a cluster, as its controller (an agent or a proxy) reports it.</summary>
 public sealed record PoolerInfo
 {
     /// <summary>The cluster's name.</summary>
@@ -9,114 +9,107 @@ public sealed record PoolerInfo
     /// <summary>The pooler's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Host name or address its clients connect to.</summary>
+    /// <summary>The host name or address that clients connect to.</summary>
     public required string Host { get; init; }
 
-    /// <summary>TCP port its clients connect to.</summary>
+    /// <summary>The TCP port that clients connect to.</summary>
     public required int Port { get; init; }
 
-    /// <summary>The PostgreSQL node it stands beside; null for an application host's pooler.</summary>
+    /// <summary>The node on whose host the pooler runs; null for a pooler on an application host.</summary>
     public string? Node { get; init; }
 
-    /// <summary>host:port of the process that keeps its pauses.</summary>
+    /// <summary>The controller's address as host:port.</summary>
     public string Keeper { get; init; } = "";
 
     /// <summary>
-    /// True when its keeper is pgsql-cluster-manager's agent: that pauses and resumes it, and says nothing of it. <see cref="State"/> is
-    /// Active then, for lack of a word.
+    /// True when the controller is an agent of pgsql-cluster-manager. That agent can pause and resume the pooler but reports no state, so
+    /// <see cref="State"/> is always Active.
     /// </summary>
     public bool IsPgcm { get; init; }
 
-    /// <summary>Whether clients are served.</summary>
+    /// <summary>Whether the pooler serves clients.</summary>
     public PoolerState State { get; init; }
 
     /// <summary>
-    /// True when it shuts down: it takes no new clients, waits for the last one to leave, and is not paused any more, because nobody could
-    /// resume it. <see cref="State"/> is Unreachable then.
+    /// True when PgBouncer is shutting down and waits for its last clients. It accepts no new clients, and is no longer paused, because it
+    /// could not be resumed. <see cref="State"/> is then Unreachable.
     /// </summary>
     public bool ShutsDown { get; init; }
 
-    /// <summary>Why it cannot be paused, with what to do about it; null when it can be.</summary>
+    /// <summary>The reason why the pooler cannot be paused, with a remedy; null when it can be paused.</summary>
     public string? Obstacle { get; init; }
 
-    /// <summary>host:port its databases point to; several are joined by commas; null when unknown.</summary>
+    /// <summary>The servers that its databases point to, as host:port joined by commas; null when unknown.</summary>
     public string? PointsTo { get; init; }
 
-    /// <summary>The databases it serves.</summary>
+    /// <summary>The databases that the pooler serves.</summary>
     public IReadOnlyList<string> Databases { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>session, transaction or statement; several are joined by commas; null when unknown.</summary>
+    /// <summary>The pool modes in use (session, transaction or statement), joined by commas; null when unknown.</summary>
     public string? PoolMode { get; init; }
 
-    /// <summary>Clients connected.</summary>
+    /// <summary>The number of connected clients.</summary>
     public int Clients { get; init; }
 
-    /// <summary>Clients that wait for a server.</summary>
+    /// <summary>The number of clients that wait for a server connection.</summary>
     public int ClientsWaiting { get; init; }
 
-    /// <summary>How many connections to its server it may open for the databases and users that it has served; null when unknown.</summary>
+    /// <summary>The maximum number of server connections for the databases and users seen so far; null when unknown.</summary>
     public int? MostServers { get; init; }
 
-    /// <summary>The pause it is under; null when none of ours.</summary>
+    /// <summary>The current pause; null when PgCluster has not paused the pooler.</summary>
     public PauseLease? Lease { get; init; }
 
-    /// <summary>Its last pause of ours, the present one included; null when its keeper has made none.</summary>
+    /// <summary>The current or latest pause by PgCluster; null when the controller has not paused the pooler since it started.</summary>
     public PoolerPause? LastPause { get; init; }
 
-    /// <summary>Its own settings; null when unknown.</summary>
+    /// <summary>PgBouncer's settings; null when unknown.</summary>
     public PoolerSettings? Settings { get; init; }
 
     /// <summary>PgBouncer's version; null when unknown.</summary>
     public string? Version { get; init; }
 
-    /// <summary>What the state was concluded from, in words.</summary>
+    /// <summary>The observation on which the state is based.</summary>
     public string Evidence { get; init; } = "";
 }
 
-/// <summary>Whether a pooler lets its clients through.</summary>
+/// <summary>Whether a pooler serves its clients.</summary>
 public enum PoolerState
 {
-    /// <summary>The pooler or its keeper does not answer.</summary>
+    /// <summary>The pooler or its controller does not respond.</summary>
     Unreachable = 0,
 
-    /// <summary>Clients are served.</summary>
+    /// <summary>The pooler serves clients.</summary>
     Active,
 
-    /// <summary>A pause was asked for and waits for transactions to end; new queries queue already.</summary>
+    /// <summary>A pause has begun and waits for open transactions to finish. New queries are already queued.</summary>
     Pausing,
 
-    /// <summary>Clients wait.</summary>
+    /// <summary>The pooler is paused, and its clients wait.</summary>
     Paused,
 }
 
-/// <summary>
-/// What a PgBouncer's own configuration says (SHOW CONFIG), as far as its clients depend on it while it is paused or its server is gone.
-/// Null is unknown.
-/// </summary>
+/// <summary>The PgBouncer settings (SHOW CONFIG) that affect clients during a pause or a failover. A null value is unknown.</summary>
 public sealed record PoolerSettings
 {
     /// <summary>
-    /// query_wait_timeout, in seconds: how long a client may wait for a server, a pause included, before it is disconnected; 0 for as long
-    /// as it takes.
+    /// query_wait_timeout in seconds: how long a client may wait for a server, including during a pause. 0 means no limit.
     /// </summary>
     public double? QueryWaitTimeoutSeconds { get; init; }
 
-    /// <summary>query_timeout, in seconds: how long a query may take, its wait in a pause included; 0 for as long as it takes.</summary>
+    /// <summary>query_timeout in seconds: how long a query may take, including its wait during a pause. 0 means no limit.</summary>
     public double? QueryTimeoutSeconds { get; init; }
 
     /// <summary>
-    /// transaction_timeout, in seconds: how long a transaction may take, its wait in a pause included; 0 for as long as it takes. PgBouncer
-    /// before 1.25 has none.
+    /// transaction_timeout in seconds: how long a transaction may take, including its wait during a pause. 0 means no limit. The setting
+    /// exists from PgBouncer 1.25.
     /// </summary>
     public double? TransactionTimeoutSeconds { get; init; }
 
-    /// <summary>server_login_retry, in seconds: how long nobody tries again after a server could not be reached.</summary>
+    /// <summary>server_login_retry in seconds: the delay before a new attempt after a failed server connection.</summary>
     public double? ServerLoginRetrySeconds { get; init; }
 
-    /// <summary>
-    /// tcp_user_timeout, in milliseconds: how long what was sent to a server may stay without an answer of its host; 0 for as long as the
-    /// system waits.
-    /// </summary>
+    /// <summary>tcp_user_timeout in milliseconds: how long sent data may remain unacknowledged. 0 means the system's default.</summary>
     public double? TcpUserTimeoutMilliseconds { get; init; }
 
     /// <summary>tcp_keepidle, in seconds; 0 for the system's default, and when tcp_keepalive is off.</summary>
@@ -132,40 +125,40 @@ public sealed record PoolerSettings
     public string? ClientTlsMode { get; init; }
 }
 
-/// <summary>A pause that a pooler was in, or is.</summary>
+/// <summary>A current or past pause of a pooler.</summary>
 public sealed record PoolerPause
 {
-    /// <summary>Id of its lease.</summary>
+    /// <summary>The id of the pause's lease.</summary>
     public required string Id { get; init; }
 
-    /// <summary>Who asked for it, in words.</summary>
+    /// <summary>The user or agent that requested the pause.</summary>
     public string Holder { get; init; } = "";
 
-    /// <summary>Since when clients wait, by the keeper's clock.</summary>
+    /// <summary>The start time, by the controller's clock.</summary>
     public required DateTimeOffset Since { get; init; }
 
-    /// <summary>Since when they are served again; null while they wait.</summary>
+    /// <summary>The end time; null while the pause lasts.</summary>
     public DateTimeOffset? Until { get; init; }
 
-    /// <summary>What ended it, in words; empty while it lasts.</summary>
+    /// <summary>The reason why the pause ended; empty while it lasts.</summary>
     public string EndedBy { get; init; } = "";
 }
 
-/// <summary>A pause that ends by itself. Its id is the token: only who has it may end it early.</summary>
+/// <summary>A pause that expires automatically. Its id is the token that is needed to resume the pooler earlier.</summary>
 public sealed record PauseLease
 {
     /// <summary>The token.</summary>
     public required string Id { get; init; }
 
-    /// <summary>The pooler it holds.</summary>
+    /// <summary>The paused pooler.</summary>
     public required string Pooler { get; init; }
 
-    /// <summary>Who asked, in words.</summary>
+    /// <summary>The user or agent that requested the pause.</summary>
     public string Holder { get; init; } = "";
 
-    /// <summary>When the pause was asked for, by the keeper's clock.</summary>
+    /// <summary>When the pause was requested, by the controller's clock.</summary>
     public required DateTimeOffset CreatedAt { get; init; }
 
-    /// <summary>When the keeper resumes whatever happens, by its clock.</summary>
+    /// <summary>When the controller resumes the pooler at the latest, by its clock.</summary>
     public required DateTimeOffset ExpiresAt { get; init; }
 }

@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>A restart of a pooler under its clients; before it is run, what it would find.</summary>
+/// <summary>The result of a PgBouncer restart that keeps serving clients, or the prediction of a dry run.</summary>
 public sealed record PoolerRestart
 {
     /// <summary>The cluster's name.</summary>
@@ -9,59 +9,60 @@ public sealed record PoolerRestart
     /// <summary>The pooler's name.</summary>
     public required string Pooler { get; init; }
 
-    /// <summary>The file that is started: the one the old process was started from, as it lies there now.</summary>
+    /// <summary>The executable to start: the file that is now at the old process's path.</summary>
     public string Program { get; init; } = "";
 
     /// <summary>
-    /// False: the new process takes the connections over (-R). True, from PgBouncer 1.26 on: clients leave for the other processes on its
-    /// port first.
+    /// False for an online restart (-R), in which the new process inherits the connections. True for a rolling restart (PgBouncer 1.26 and
+    /// later), in which clients first move to the other processes on the port.
     /// </summary>
     public bool Rolling { get; init; }
 
-    /// <summary>Id of the process before.</summary>
+    /// <summary>The id of the old process.</summary>
     public int OldPid { get; init; }
 
-    /// <summary>Id of the process that serves now; 0 before it is run.</summary>
+    /// <summary>The id of the new process; 0 in a dry run.</summary>
     public int NewPid { get; init; }
 
-    /// <summary>PgBouncer's version before.</summary>
+    /// <summary>PgBouncer's version before the restart.</summary>
     public string OldVersion { get; init; } = "";
 
-    /// <summary>PgBouncer's version now; empty before it is run.</summary>
+    /// <summary>PgBouncer's version after the restart; empty in a dry run.</summary>
     public string NewVersion { get; init; } = "";
 
-    /// <summary>Clients before.</summary>
+    /// <summary>The number of clients before the restart.</summary>
     public int Clients { get; init; }
 
     /// <summary>
-    /// Those of <see cref="Clients"/> that the new process has. Less by those that left meanwhile by themselves, and by
-    /// <see cref="Dropped"/>.
+    /// The number of <see cref="Clients"/> that the new process inherited. It excludes <see cref="Dropped"/> and clients that disconnected
+    /// meanwhile.
     /// </summary>
     public int ClientsKept { get; init; }
 
-    /// <summary>Connections to servers before.</summary>
+    /// <summary>The number of server connections before the restart.</summary>
     public int Servers { get; init; }
 
-    /// <summary>Those of <see cref="Servers"/> that the new process has.</summary>
+    /// <summary>The number of <see cref="Servers"/> that the new process inherited.</summary>
     public int ServersKept { get; init; }
 
     /// <summary>
-    /// Clients before whose connection PgBouncer does not hand over: it is under TLS, or in the middle of a transaction on a connection to
-    /// a server that is. Of a rolling restart: those that did not leave in time.
+    /// The number of clients that cannot be transferred, because they use TLS or are in a transaction on a TLS server connection. In a
+    /// rolling restart, the clients that did not disconnect in time.
     /// </summary>
     public int Dropped { get; init; }
 
     /// <summary>
-    /// Clients before that had named prepared statements, which PgBouncer (1.21 or later) does not hand over: their next use of one fails.
+    /// The number of clients with named prepared statements (PgBouncer 1.21 or later). The statements are not transferred, so their next
+    /// use fails.
     /// </summary>
     public int LosePrepared { get; init; }
 
     /// <summary>
-    /// Settings and databases that the new process has otherwise, because the file says so or because they were changed at the console
-    /// only: "name: before -> now".
+    /// The settings and databases that differ in the new process, as "name: before -> now". The cause is a changed file, or a change that
+    /// was applied only on the admin console.
     /// </summary>
     public IReadOnlyList<string> Changes { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>From the start of the new process to its first answer, in milliseconds; clients wait for a part of it.</summary>
+    /// <summary>Milliseconds from the start of the new process to its first response. Clients wait for a part of this time.</summary>
     public double ElapsedMs { get; init; }
 }

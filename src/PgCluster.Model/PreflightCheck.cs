@@ -1,27 +1,27 @@
 namespace PgCluster;
 
-/// <summary>One thing looked at before a change, with what was seen.</summary>
-/// <param name="Name">Stable name of the check, without blanks.</param>
-/// <param name="Status">How it ended.</param>
-/// <param name="Evidence">What was seen, with numbers.</param>
-/// <param name="Remedy">What to do about it; empty when it passed.</param>
-/// <param name="Reason">The reason a refusal on this check carries.</param>
+/// <summary>The result of one check.</summary>
+/// <param name="Name">The stable name of the check, without spaces.</param>
+/// <param name="Status">The result.</param>
+/// <param name="Evidence">The finding.</param>
+/// <param name="Remedy">The recommended action; empty when the check passed.</param>
+/// <param name="Reason">The reason code of the error when this check refuses an operation.</param>
 public sealed record PreflightCheck(
     string Name, CheckStatus Status, string Evidence, string Remedy = "", Reason Reason = Reason.PreflightFailed)
 {
-    /// <summary>The check whose evidence is what Pacemaker says that it would do (crm_simulate).</summary>
+    /// <summary>The name of the check whose evidence is Pacemaker's prediction (crm_simulate).</summary>
     public const string PacemakerWouldDo = "PacemakerWouldDo";
 }
 
-/// <summary>How a check ended.</summary>
+/// <summary>The status of a check.</summary>
 public enum CheckStatus
 {
-    /// <summary>As it should be.</summary>
+    /// <summary>The check found no problem.</summary>
     Passed = 0,
 
-    /// <summary>Goes on, but a person should know.</summary>
+    /// <summary>The check found a problem that does not prevent the operation.</summary>
     Warning,
 
-    /// <summary>Says no.</summary>
+    /// <summary>The check found a problem that prevents the operation.</summary>
     Failed,
 }

@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>What happened to the published address of the primary.</summary>
+/// <summary>The kinds of event of <c>Watch-PgPrimary</c>.</summary>
 public enum PrimaryChangeKind
 {
     /// <summary>The value when the watch began.</summary>
@@ -12,13 +12,13 @@ public enum PrimaryChangeKind
     /// <summary>The key was deleted: no primary is published.</summary>
     Removed,
 
-    /// <summary>Events were missed (etcd had compacted them away, or was gone): what follows is the value of now.</summary>
+    /// <summary>Events were missed, because etcd had compacted them or was unavailable. The next event has the current value.</summary>
     Gap,
 
-    /// <summary>Two servers or more accept writes at the same time, asked themselves.</summary>
+    /// <summary>Direct SQL probes show that two or more servers accept writes at the same time.</summary>
     SplitBrain,
 
-    /// <summary>At most one of them does any more.</summary>
+    /// <summary>At most one of those servers still accepts writes.</summary>
     SplitBrainEnded,
 }
 
@@ -28,45 +28,45 @@ public sealed record PrimaryChange
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
-    /// <summary>What happened.</summary>
+    /// <summary>The kind of event.</summary>
     public required PrimaryChangeKind Kind { get; init; }
 
-    /// <summary>Name of the node the address belongs to; null when none or unknown.</summary>
+    /// <summary>The node that has the published address; null when there is none, or it is unknown.</summary>
     public string? Primary { get; init; }
 
-    /// <summary>The host published; null when none.</summary>
+    /// <summary>The published host; null when there is none.</summary>
     public string? Host { get; init; }
 
-    /// <summary>The port published; 0 when none.</summary>
+    /// <summary>The published port; 0 when there is none.</summary>
     public int Port { get; init; }
 
-    /// <summary>The primary before, as far as this watch saw it; null when unknown.</summary>
+    /// <summary>The previous primary that this watch saw; null when unknown.</summary>
     public string? Previous { get; init; }
 
-    /// <summary>The servers that accept writes at the same time, with a split brain; at its end, those that did. Else empty.</summary>
+    /// <summary>The servers that accept writes in a split brain, or that did when it ends. Empty for other events.</summary>
     public IReadOnlyList<WritingNode> Writers { get; init => field = Indexable.Of(value); } = [];
 
     /// <summary>
-    /// The node that holds the leadership in etcd, with a split brain or its end; null when nobody does, or etcd does not answer.
+    /// The holder of the leader lease when a split brain begins or ends; null when there is none, or etcd does not respond.
     /// </summary>
     public string? Leader { get; init; }
 
-    /// <summary>A split brain or its end in words; else empty.</summary>
+    /// <summary>A description of the split brain or its end; empty for other events.</summary>
     public string Evidence { get; init; } = "";
 
     /// <summary>
-    /// etcd's revision of the event: orders all of them. With a split brain, which etcd knows nothing of, that of the event before it.
+    /// The etcd revision, which orders all events. A split brain is not recorded in etcd, so it has the revision of the previous event.
     /// </summary>
     public long Revision { get; init; }
 
-    /// <summary>When this observer saw it.</summary>
+    /// <summary>When this watch received the event.</summary>
     public DateTimeOffset ObservedAt { get; init; }
 }
 
-/// <summary>A server that said, asked itself, that it accepts writes.</summary>
+/// <summary>A server that a direct SQL probe found writable.</summary>
 /// <param name="Name">The node's name.</param>
-/// <param name="Timeline">Timeline it writes.</param>
-/// <param name="Lsn">How far it had written; text form.</param>
+/// <param name="Timeline">The server's timeline.</param>
+/// <param name="Lsn">The server's write position.</param>
 public sealed record WritingNode(string Name, int Timeline, string Lsn)
 {
     /// <inheritdoc/>

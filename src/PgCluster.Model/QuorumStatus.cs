@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>Who has a vote on the nodes' health, how many are needed, and who is missing.</summary>
+/// <summary>The health observers, the number of votes needed, and the observers that are missing.</summary>
 public sealed record QuorumStatus
 {
     /// <summary>The cluster's name.</summary>
@@ -9,47 +9,47 @@ public sealed record QuorumStatus
     /// <summary>How votes are counted (health.quorum).</summary>
     public QuorumRule Rule { get; init; }
 
-    /// <summary>True when enough voters speak at present to call any node healthy.</summary>
+    /// <summary>True when enough observers are reporting to declare a node healthy.</summary>
     public bool HasQuorum { get; init; }
 
-    /// <summary>How many votes make a node healthy.</summary>
+    /// <summary>The number of healthy votes that a node needs.</summary>
     public int Needed { get; init; }
 
-    /// <summary>Names of those who have a vote.</summary>
+    /// <summary>The observers that have a vote: those that probed within health.observer_timeout.</summary>
     public IReadOnlyList<string> Voters { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>Names of those of them that speak at present.</summary>
+    /// <summary>The observers that are reporting: those that probed within health.failover_timeout.</summary>
     public IReadOnlyList<string> Present { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>Names of voters and of the configuration's agents that do not speak at present.</summary>
+    /// <summary>The observers and configured agents that are not reporting.</summary>
     public IReadOnlyList<string> Missing { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>Each of them in detail.</summary>
+    /// <summary>The details of each observer.</summary>
     public IReadOnlyList<QuorumVoter> Observers { get; init => field = Indexable.Of(value); } = [];
 }
 
-/// <summary>One who looks at the nodes and writes down what it sees: an agent, or an observer without a PostgreSQL.</summary>
+/// <summary>A health observer: an agent, or a <c>pgcluster observe</c> process.</summary>
 public sealed record QuorumVoter
 {
-    /// <summary>Its name: an agent has that of its node.</summary>
+    /// <summary>The observer's name. An agent has the name of its node.</summary>
     public required string Name { get; init; }
 
-    /// <summary>True when it is the agent of a node of the configuration.</summary>
+    /// <summary>True for the agent of a configured node.</summary>
     public bool IsAgent { get; init; }
 
-    /// <summary>True when it has looked within health.observer_timeout, and so counts.</summary>
+    /// <summary>True when the observer has probed within health.observer_timeout, and so has a vote.</summary>
     public bool Votes { get; init; }
 
-    /// <summary>True when it has looked within health.failover_timeout, and so speaks.</summary>
+    /// <summary>True when the observer has probed within health.failover_timeout, and so counts as reporting.</summary>
     public bool Present { get; init; }
 
-    /// <summary>Seconds since it last looked at any node; null when it never did or has no record.</summary>
+    /// <summary>Seconds since the observer last probed any node; null when it has no report.</summary>
     public double? AgeSeconds { get; init; }
 
-    /// <summary>The nodes it saw well within health.failover_timeout.</summary>
+    /// <summary>The nodes that it probed successfully within health.failover_timeout.</summary>
     public IReadOnlyList<string> SeesHealthy { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>What is missing, in words; empty when nothing is.</summary>
+    /// <summary>The reason why the observer is missing; empty when it is reporting.</summary>
     public string Evidence { get; init; } = "";
 
     /// <inheritdoc/>
@@ -59,9 +59,9 @@ public sealed record QuorumVoter
 /// <summary>How many of the observers have to agree that a node is healthy.</summary>
 public enum QuorumRule
 {
-    /// <summary>More than half of the voters: two groups that have no voter in common can never both have it.</summary>
+    /// <summary>More than half of the observers. Two separate groups can never both reach it.</summary>
     StrictMajority = 0,
 
-    /// <summary>At least half of the voters: of two voters one is enough.</summary>
+    /// <summary>At least half of the observers. With two observers, one is enough.</summary>
     HalfOrMore,
 }

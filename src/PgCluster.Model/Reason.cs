@@ -1,152 +1,152 @@
 namespace PgCluster;
 
-/// <summary>Why something could not be done. Each value has one error id, category and recommended action in the cmdlets.</summary>
+/// <summary>The reason code of an error. In the cmdlets, each value has one error id, category and recommended action.</summary>
 public enum Reason
 {
-    /// <summary>A defect of PgCluster itself: no other reason fits.</summary>
+    /// <summary>An unexpected error, probably a defect in PgCluster.</summary>
     Internal = 0,
 
-    /// <summary>A configuration file, variable or flag cannot be used as written.</summary>
+    /// <summary>A configuration file, variable or flag is invalid.</summary>
     InvalidConfiguration,
 
-    /// <summary>An argument is outside what the command accepts.</summary>
+    /// <summary>An argument is invalid.</summary>
     InvalidArgument,
 
-    /// <summary>The etcd endpoints do not answer, or refuse.</summary>
+    /// <summary>The etcd endpoints do not respond, or refuse the connection.</summary>
     StoreUnavailable,
 
-    /// <summary>etcd has no quorum, so nothing may be decided.</summary>
+    /// <summary>etcd has no quorum, so the cluster cannot be changed.</summary>
     NoQuorum,
 
-    /// <summary>The store refused the user or the certificate.</summary>
+    /// <summary>A user name, password or certificate was refused.</summary>
     AccessDenied,
 
-    /// <summary>Somebody else holds the cluster's lock.</summary>
+    /// <summary>Another operation holds the cluster lock.</summary>
     LockHeld,
 
-    /// <summary>The lock's lease ended while it was needed.</summary>
+    /// <summary>The cluster lock expired during the operation.</summary>
     LockLost,
 
-    /// <summary>No node of that name is in the cluster.</summary>
+    /// <summary>The cluster has no node of that name.</summary>
     NodeNotFound,
 
-    /// <summary>A node's agent does not answer.</summary>
+    /// <summary>A node's agent does not respond.</summary>
     AgentUnreachable,
 
-    /// <summary>A node's PostgreSQL does not answer or is not in the state the step needs.</summary>
+    /// <summary>A node's PostgreSQL does not respond, or is not in the state that the step needs.</summary>
     PostgresUnavailable,
 
-    /// <summary>No pooler of that name is known.</summary>
+    /// <summary>The cluster has no pooler of that name.</summary>
     PoolerNotFound,
 
-    /// <summary>A pooler, or the process that keeps it, does not answer.</summary>
+    /// <summary>A pooler or its controller does not respond.</summary>
     PoolerUnreachable,
 
     /// <summary>A pooler did not reach the paused state within its timeout.</summary>
     PauseTimeout,
 
-    /// <summary>Sessions that would block a pause are open, and the policy is to abort.</summary>
+    /// <summary>Open sessions would block a pause, and the blocker policy is Abort.</summary>
     BlockedBySessions,
 
     /// <summary>The cluster has no primary.</summary>
     NoPrimary,
 
-    /// <summary>More than one node says it is the primary.</summary>
+    /// <summary>More than one node runs as a primary.</summary>
     SplitBrain,
 
-    /// <summary>No node may become the primary.</summary>
+    /// <summary>No node is eligible for promotion.</summary>
     NoEligibleCandidate,
 
-    /// <summary>The named target may not become the primary.</summary>
+    /// <summary>The specified target is not eligible for promotion.</summary>
     TargetNotEligible,
 
-    /// <summary>A preflight check said no.</summary>
+    /// <summary>A preflight check failed.</summary>
     PreflightFailed,
 
-    /// <summary>The cluster changed after the plan was made.</summary>
+    /// <summary>The cluster changed after the operation was planned.</summary>
     PlanStale,
 
-    /// <summary>A step did not finish within its budget.</summary>
+    /// <summary>A step did not finish within its timeout.</summary>
     StepTimeout,
 
-    /// <summary>The operation failed and every undo worked: the old state stays.</summary>
+    /// <summary>The operation failed, and all of its steps were undone.</summary>
     RolledBack,
 
-    /// <summary>The operation failed and an undo did not work: a person has to look.</summary>
+    /// <summary>The operation failed and could not be undone completely. An operator must intervene.</summary>
     NeedsOperator,
 
-    /// <summary>The primary is gone: a forced failover has to be asked for.</summary>
+    /// <summary>The primary is unavailable, so only a forced failover is possible.</summary>
     ForceRequired,
 
-    /// <summary>Nobody can vouch for every acknowledged commit: losing some has to be allowed explicitly.</summary>
+    /// <summary>The target may lack acknowledged commits, and data loss was not allowed.</summary>
     DataLossNotAllowed,
 
-    /// <summary>The old primary still answers, so a second one must not be made.</summary>
+    /// <summary>The old primary still responds, so promoting a standby would create a second primary.</summary>
     OldPrimaryStillRunning,
 
-    /// <summary>The caller cancelled before the point of no return.</summary>
+    /// <summary>The caller canceled the operation before the point of no return.</summary>
     Cancelled,
 
-    /// <summary>Not to be had on this operating system.</summary>
+    /// <summary>The operation is not supported by this operating system, cluster manager, configuration or agent version.</summary>
     NotSupportedHere,
 
-    /// <summary>A program the playground needs is not installed.</summary>
+    /// <summary>A required program or package is not installed or not available.</summary>
     MissingProgram,
 
-    /// <summary>The playground could not be made or is broken.</summary>
+    /// <summary>The playground could not be created, or is damaged.</summary>
     PlaygroundFailed,
 
-    /// <summary>No playground of that name is on this machine.</summary>
+    /// <summary>This machine has no playground of that name.</summary>
     PlaygroundNotFound,
 
-    /// <summary>The switchover is not in the state that the request needs.</summary>
+    /// <summary>The database move is not in the state that the request needs.</summary>
     SwitchoverNotReady,
 
-    /// <summary>The database was switched away from: another one is in charge.</summary>
+    /// <summary>The database is no longer active, because a database move has cut over to another one.</summary>
     StaleDatabase,
 
-    /// <summary>The nodes of a switchover called it off.</summary>
+    /// <summary>The participants of a database move canceled it.</summary>
     SwitchoverCalledOff,
 
-    /// <summary>The copy differs from the source.</summary>
+    /// <summary>The rows in the target differ from those in the source.</summary>
     VerificationFailed,
 
-    /// <summary>No node may serve the read.</summary>
+    /// <summary>No node meets the requirements of the read.</summary>
     NoSuitableNode,
 
-    /// <summary>The cluster is not under management yet.</summary>
+    /// <summary>The cluster is not initialized yet.</summary>
     NotInitialized,
 
-    /// <summary>A node's server, or what lies in its data directory, is not of this cluster.</summary>
+    /// <summary>A node's server or data directory belongs to another cluster.</summary>
     ForeignServer,
 
-    /// <summary>The node is needed as it is: it leads, or what commits wait for could not be kept without it.</summary>
+    /// <summary>The cluster needs the node, because it is the leader or a required synchronous standby.</summary>
     NodeNeeded,
 
-    /// <summary>A node was not ready in the time it was waited for.</summary>
+    /// <summary>A node did not become ready within the timeout.</summary>
     NodeNotReady,
 
-    /// <summary>Pacemaker could not be asked, or did not take an order.</summary>
+    /// <summary>Pacemaker could not be queried, or rejected a command.</summary>
     PacemakerUnavailable,
 
-    /// <summary>A node's agent is pgsql-cluster-manager's, which cannot do what was asked.</summary>
+    /// <summary>A node runs the agent of pgsql-cluster-manager, which does not support the request.</summary>
     ForeignAgent,
 
-    /// <summary>etcd answers and takes no more writes: it is full.</summary>
+    /// <summary>etcd has reached its quota and refuses writes.</summary>
     StoreFull,
 
-    /// <summary>The caller's certificate may not do this.</summary>
+    /// <summary>The caller's certificate role does not permit the request.</summary>
     NotPermitted,
 
     /// <summary>The schema of a database changed while it was being moved.</summary>
     SchemaChanged,
 
-    /// <summary>A row that is moved is refused for what it holds.</summary>
+    /// <summary>A database refused a row during a database move because of its content.</summary>
     DataRejected,
 
     /// <summary>A host cannot be reached by ssh.</summary>
     HostUnreachable,
 
-    /// <summary>A command that sets up a host has failed there.</summary>
+    /// <summary>A setup command failed on a host.</summary>
     HostSetupFailed,
 }

@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>How a node would come back as a standby, and what that costs.</summary>
+/// <summary>How a node would rejoin as a standby, and which data it would discard.</summary>
 public sealed record RepairPlan
 {
     /// <summary>The cluster's name.</summary>
@@ -9,19 +9,21 @@ public sealed record RepairPlan
     /// <summary>The node.</summary>
     public required string Name { get; init; }
 
-    /// <summary>The leader it would stream from; null when there is none.</summary>
+    /// <summary>The leader that the node would stream from; null when there is none.</summary>
     public string? Upstream { get; init; }
 
-    /// <summary>False when it streams from the leader already and nothing has to be done.</summary>
+    /// <summary>False when the node already streams from the leader.</summary>
     public bool Needed { get; init; }
 
-    /// <summary>What would be done: Follow, Rewind or Clone; null when nothing would, or nothing may.</summary>
+    /// <summary>The method: Follow, Rewind or Clone; null when no repair is needed or possible.</summary>
     public RepairMethod? Method { get; init; }
 
-    /// <summary>Why that, in a sentence.</summary>
+    /// <summary>The reason for the method.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>Where its WAL and the leader's part; null when they do not, or nothing is known.</summary>
+    /// <summary>
+    /// The position at which the node's WAL diverges from the leader's; null when it does not, or the position is unknown.
+    /// </summary>
     public string? ForkLsn { get; init; }
 
     /// <summary>The node's timeline; 0 when unknown.</summary>
@@ -33,56 +35,56 @@ public sealed record RepairPlan
     /// <summary>Bytes of WAL that only this node has and that would be discarded; 0 for none, null when unknown.</summary>
     public long? DiscardedBytes { get; init; }
 
-    /// <summary>Where the WAL that would be discarded begins; null when none would be, or unknown.</summary>
+    /// <summary>The start of the WAL that would be discarded; null when there is none, or it is unknown.</summary>
     public string? DiscardedFrom { get; init; }
 
-    /// <summary>Where it ends.</summary>
+    /// <summary>The end of the WAL that would be discarded.</summary>
     public string? DiscardedTo { get; init; }
 
-    /// <summary>Bytes that a new copy would bring over: the leader's databases, without WAL; null when nobody said.</summary>
+    /// <summary>The size of a base backup in bytes: the leader's databases without WAL; null when unknown.</summary>
     public long? CopyBytes { get; init; }
 
-    /// <summary>True when what is discarded is kept beside the data directory.</summary>
+    /// <summary>True when the discarded data is kept beside the data directory.</summary>
     public bool KeepCopy { get; init; }
 
-    /// <summary>True when WAL would be discarded, or may be, or the data directory replaced.</summary>
+    /// <summary>True when the repair may discard WAL or replaces the data directory.</summary>
     public bool Discards => Method == RepairMethod.Clone || (Method == RepairMethod.Rewind && DiscardedBytes != 0);
 
-    /// <summary>Its checks and steps; it has steps exactly when it may run.</summary>
+    /// <summary>The checks and steps. The plan has steps only when the repair may run.</summary>
     public required OperationPlan Operation { get; init; }
 }
 
-/// <summary>How a node is to become a standby again.</summary>
+/// <summary>The method by which a node rejoins as a standby.</summary>
 public enum RepairMethod
 {
-    /// <summary>The least that helps: follow, else rewind, else a new copy.</summary>
+    /// <summary>The cheapest method that works: Follow, otherwise Rewind, otherwise Clone.</summary>
     Auto = 0,
 
-    /// <summary>It only follows: refused when WAL of its own is in the way.</summary>
+    /// <summary>Only start streaming from the leader. Refused when the node's WAL has diverged.</summary>
     Follow,
 
-    /// <summary>pg_rewind takes back what only this node has; no new copy when that does not help.</summary>
+    /// <summary>Discard the diverged WAL with pg_rewind. No base backup is taken if that fails.</summary>
     Rewind,
 
-    /// <summary>A new base backup takes the place of its data directory, whatever is there.</summary>
+    /// <summary>Replace the data directory with a base backup, regardless of its content.</summary>
     Clone,
 }
 
-/// <summary>What was asked of a repair.</summary>
+/// <summary>The options of a repair.</summary>
 public sealed record RepairRequest
 {
-    /// <summary>The node to bring back.</summary>
+    /// <summary>The node to repair.</summary>
     public required string Node { get; init; }
 
-    /// <summary>How.</summary>
+    /// <summary>The repair method.</summary>
     public RepairMethod Method { get; init; }
 
-    /// <summary>Keep what is discarded beside the data directory.</summary>
+    /// <summary>True to keep the discarded data beside the data directory.</summary>
     public bool KeepCopy { get; init; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the history.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>user@host of who asks.</summary>
+    /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
 }

@@ -1,17 +1,17 @@
 namespace PgCluster;
 
-/// <summary>What was asked of a restart.</summary>
+/// <summary>The options of a rolling restart.</summary>
 public sealed record RestartRequest
 {
-    /// <summary>The nodes whose PostgreSQL is to be restarted; null for all.</summary>
+    /// <summary>The nodes to restart; null for all.</summary>
     public IReadOnlyList<string>? Nodes { get; init; }
 
-    /// <summary>Of these only those with settings that wait for a restart.</summary>
+    /// <summary>True to restart only nodes with settings that are pending a restart.</summary>
     public bool PendingOnly { get; init; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the history.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>user@host of who asks.</summary>
+    /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
 }

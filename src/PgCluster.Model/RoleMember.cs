@@ -1,48 +1,50 @@
 namespace PgCluster;
 
-/// <summary>A member of a cluster, as roles are decided by.</summary>
+/// <summary>A node's input to the planning of replication roles.</summary>
 public sealed record RoleMember
 {
     /// <summary>The node's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Its role now. The primary is always a voter.</summary>
+    /// <summary>The current replication role. The primary is always a Voter.</summary>
     public MemberRole Role { get; init; }
 
     /// <summary>True for the primary.</summary>
     public bool IsPrimary { get; init; }
 
-    /// <summary>Rack, zone or site; nodes of one domain may fail together. A node without one is a domain of its own.</summary>
+    /// <summary>Rack, zone or site; nodes of one domain may fail together. A node without one counts as its own domain.</summary>
     public string FailureDomain { get; init => field = value?.Trim() ?? ""; } = "";
 
-    /// <summary>Preference among equals; higher is taken first.</summary>
+    /// <summary>The preference among equal candidates. A higher weight is preferred.</summary>
     public int Weight { get; init; }
 
-    /// <summary>Whether it is well, as the observers have agreed on for long enough.</summary>
+    /// <summary>True when the observers have considered the node healthy for long enough.</summary>
     public bool IsOnline { get; init; } = true;
 
-    /// <summary>True when it must never be promoted: it is no voter then, because a commit that only it has could not be saved.</summary>
+    /// <summary>
+    /// True when the node must never be promoted. It cannot be a Voter, because a commit that only it has could not be saved.
+    /// </summary>
     public bool NoFailover { get; init; }
 
     /// <summary>
-    /// Who has taken it out of service, until when and why, in words; null while it is in service. No commit waits for it then, and no
-    /// other role is given or taken.
+    /// The user, end time and reason when the node is out of service; otherwise null. Such a node is not a synchronous candidate, and its
+    /// other roles do not change.
     /// </summary>
     public string? Suspended { get; init; }
 
-    /// <summary>True when it has been taken out of service to give its role away: it is to be a spare.</summary>
+    /// <summary>True when the node is being drained, and must become a Spare.</summary>
     public bool HandsOver { get; init; }
 }
 
-/// <summary>What a member does for its cluster.</summary>
+/// <summary>The replication role of a node.</summary>
 public enum MemberRole
 {
-    /// <summary>Registered, and nothing is asked of it.</summary>
+    /// <summary>A node beyond the requested numbers of Voter and StandBy nodes. Its server still streams from the primary.</summary>
     Spare = 0,
 
-    /// <summary>Streams, and no commit waits for it.</summary>
+    /// <summary>An asynchronous standby.</summary>
     StandBy,
 
-    /// <summary>The primary, or one of the standbys that commits may wait for.</summary>
+    /// <summary>A synchronous candidate: the primary, or a standby that may be listed in synchronous_standby_names.</summary>
     Voter,
 }

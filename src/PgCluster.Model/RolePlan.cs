@@ -1,18 +1,17 @@
 namespace PgCluster;
 
 /// <summary>
-/// The changes that bring a cluster's members into the roles asked for, in an order in which nobody leaves a role before another has taken
-/// it.
+/// The changes that give the nodes the requested replication roles. A replacement gets a role before another node leaves it.
 /// </summary>
 public sealed record RolePlan
 {
-    /// <summary>The primary now.</summary>
+    /// <summary>The current primary.</summary>
     public required string Primary { get; init; }
 
-    /// <summary>The node that hands its roles over; null when the plan is to balance the cluster.</summary>
+    /// <summary>The node that is drained; null when the plan balances the cluster.</summary>
     public string? HandsOver { get; init; }
 
-    /// <summary>What was asked for.</summary>
+    /// <summary>The requested numbers and options.</summary>
     public required RoleRequest Request { get; init; }
 
     /// <summary>The changes in order.</summary>
@@ -21,52 +20,52 @@ public sealed record RolePlan
     /// <summary>Every member, with the reason for its role.</summary>
     public required IReadOnlyList<RoleVerdict> Members { get; init => field = Indexable.Of(value); }
 
-    /// <summary>False when more changes are needed than a plan may have.</summary>
+    /// <summary>False when more changes are needed than the request's MaxSteps allows.</summary>
     public bool IsComplete { get; init; } = true;
 
-    /// <summary>What a person should know: places that nobody can take, voters that are missed or dropped.</summary>
+    /// <summary>Warnings about roles that cannot be filled, and about synchronous candidates that are offline or removed.</summary>
     public IReadOnlyList<string> Warnings { get; init => field = Indexable.Of(value); } = [];
 }
 
-/// <summary>One step of a role plan. A later one is not begun before this one has taken effect.</summary>
+/// <summary>One step of a role plan. The next step begins only after this one has taken effect.</summary>
 public sealed record RoleChange
 {
-    /// <summary>Its number, from 1.</summary>
+    /// <summary>The step's number, starting at 1.</summary>
     public int Step { get; init; }
 
-    /// <summary>What it does.</summary>
+    /// <summary>The kind of change.</summary>
     public RoleChangeKind Kind { get; init; }
 
-    /// <summary>The member it is done to.</summary>
+    /// <summary>The node that changes.</summary>
     public required string Node { get; init; }
 
-    /// <summary>Its role before.</summary>
+    /// <summary>The replication role before the change.</summary>
     public MemberRole From { get; init; }
 
-    /// <summary>Its role after.</summary>
+    /// <summary>The replication role after the change.</summary>
     public MemberRole To { get; init; }
 
-    /// <summary>Why, in words.</summary>
+    /// <summary>The reason for the change.</summary>
     public required string Why { get; init; }
 
-    /// <summary>True when the cluster has fewer voters afterwards than it had and is to have: commits are on fewer nodes.</summary>
+    /// <summary>True when the change reduces the synchronous candidates below the requested number.</summary>
     public bool Degrades { get; init; }
 
-    /// <summary>Who else would do, the best first: tried in this order when the node cannot take the role.</summary>
+    /// <summary>The alternative nodes, best first. They are tried in this order when the node cannot take the role.</summary>
     public IReadOnlyList<string> Otherwise { get; init => field = Indexable.Of(value); } = [];
 }
 
-/// <summary>What one step of a role plan does.</summary>
+/// <summary>The kinds of step in a role plan.</summary>
 public enum RoleChangeKind
 {
-    /// <summary>Gives a member another role.</summary>
+    /// <summary>Assigns another replication role to a node.</summary>
     Assign = 0,
 
-    /// <summary>Moves the primary to a member, by a planned failover.</summary>
+    /// <summary>Promotes a node by a planned failover.</summary>
     MovePrimary,
 }
 
-/// <summary>What a role plan makes of one member, and why nothing else.</summary>
+/// <summary>The replication role that a plan gives to one node, with the reason.</summary>
 public sealed record RoleVerdict
 {
     /// <summary>The member.</summary>
@@ -75,21 +74,21 @@ public sealed record RoleVerdict
     /// <summary>True for the primary after the plan.</summary>
     public bool IsPrimary { get; init; }
 
-    /// <summary>Its role before.</summary>
+    /// <summary>The replication role before the plan.</summary>
     public MemberRole Before { get; init; }
 
-    /// <summary>Its role after.</summary>
+    /// <summary>The replication role after the plan.</summary>
     public MemberRole After { get; init; }
 
-    /// <summary>Whether it is well.</summary>
+    /// <summary>True when the node is healthy.</summary>
     public bool IsOnline { get; init; }
 
     /// <summary>Rack, zone or site.</summary>
     public string FailureDomain { get; init; } = "";
 
-    /// <summary>Preference among equals.</summary>
+    /// <summary>The preference among equal candidates.</summary>
     public int Weight { get; init; }
 
-    /// <summary>Why it has this role after, and no better one.</summary>
+    /// <summary>The reason why the node gets this role and not a higher one.</summary>
     public required string Why { get; init; }
 }

@@ -1,46 +1,46 @@
 namespace PgCluster;
 
-/// <summary>What is asked of the roles of a cluster.</summary>
+/// <summary>The requested numbers of nodes in each replication role.</summary>
 public sealed record RoleRequest
 {
-    /// <summary>How many voters there are to be, the primary among them; at least 1.</summary>
+    /// <summary>The number of synchronous candidates, including the primary; at least 1.</summary>
     public int Voters { get; init; } = 3;
 
-    /// <summary>How many non-voting standbys there are to be; at least 0.</summary>
+    /// <summary>The number of StandBy nodes; at least 0.</summary>
     public int StandBys { get; init; } = 3;
 
-    /// <summary>What becomes of a voter that is offline when nobody can take its place.</summary>
+    /// <summary>How to treat an offline synchronous candidate that no node can replace.</summary>
     public RoleMode Mode { get; init; }
 
-    /// <summary>Most changes of one plan; at least 1.</summary>
+    /// <summary>The maximum number of changes in one plan; at least 1.</summary>
     public int MaxSteps { get; init; } = 100;
 }
 
-/// <summary>What becomes of a voter that is offline when nobody can take its place.</summary>
+/// <summary>How to treat an offline synchronous candidate that no node can replace.</summary>
 public enum RoleMode
 {
-    /// <summary>It stays a voter: commits may wait until it is back, and none is acknowledged by fewer than asked for.</summary>
+    /// <summary>The node stays a candidate. Commits may block until it returns, but never wait for fewer standbys than requested.</summary>
     Strict = 0,
 
-    /// <summary>It is dropped, so that commits go on with those that are left; the plan says so as a warning.</summary>
+    /// <summary>The node is removed with a warning, so that commits continue with the remaining candidates.</summary>
     Relaxed,
 }
 
-/// <summary>What is asked of an adjustment of the roles.</summary>
+/// <summary>The options for an adjustment of the replication roles.</summary>
 public sealed record RoleAdjustmentRequest
 {
-    /// <summary>Most changes of the adjustment; 0 for as many as the leader makes by itself in one round.</summary>
+    /// <summary>The maximum number of changes; 0 for the limit of the leader's automatic adjustments.</summary>
     public int MaxSteps { get; init; }
 
-    /// <summary>True to see the plan and change nothing.</summary>
+    /// <summary>True for a dry run.</summary>
     public bool PlanOnly { get; init; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the history.</summary>
     public string Why { get; init; } = "";
 
-    /// <summary>user@host of who asks.</summary>
+    /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
 
-    /// <summary>Name in the certificate of who asks, as the agent has seen it; null without one.</summary>
+    /// <summary>The name in the caller's certificate, as verified by the agent; null without a certificate.</summary>
     public string? Certificate { get; init; }
 }

@@ -2,62 +2,68 @@ using System.Globalization;
 
 namespace PgCluster;
 
-/// <summary>Every time limit and lock number of a switchover. All participants of one run have to use the same.</summary>
+/// <summary>The timeouts and advisory lock keys of a database move. All participants must use the same values.</summary>
 public sealed record SwitchoverLimits
 {
     /// <summary>
-    /// How long stopping the world waits for connections that are checked out; after it the final sync fails and nothing is flipped.
+    /// How long the cutover waits for checked-out connections. On expiry, the final sync fails and the source stays active.
     /// </summary>
     public TimeSpan LockTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long the final transaction may stand idle while the world is stopped; the server then ends its session and the world goes on.
+    /// How long the cutover transaction may be idle while applications wait. The server then terminates it, and the applications continue.
     /// </summary>
     public TimeSpan IdleInTransactionTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>lock_timeout of the other guards.</summary>
+    /// <summary>The lock_timeout outside the cutover, and the timeout of the move's short steps.</summary>
     public TimeSpan GuardLockTimeout { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>idle_in_transaction_session_timeout of the other guards.</summary>
+    /// <summary>The idle_in_transaction_session_timeout outside the cutover.</summary>
     public TimeSpan GuardIdleTimeout { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>How long the leader collects participants after a reset.</summary>
+    /// <summary>How long the leader waits for participants to announce themselves after a reset.</summary>
     public TimeSpan HelloWindow { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>After this time without any message a reset has failed: nobody could lead.</summary>
+    /// <summary>How long a reset may receive no message before it fails for lack of a leader.</summary>
     public TimeSpan ResetTimeout { get; init; } = TimeSpan.FromSeconds(15);
 
     /// <summary>How long an application may take to pause.</summary>
     public TimeSpan PauseTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>A participant that hears nothing of the leader for so long during a run resumes its application and cancels.</summary>
+    /// <summary>
+    /// How long a participant waits for a message from the leader during a run before it resumes its application and cancels.
+    /// </summary>
     public TimeSpan LeaderTimeout { get; init; } = TimeSpan.FromSeconds(15);
 
-    /// <summary>How often the log is read when nothing notifies.</summary>
+    /// <summary>The interval at which the message log is read when no notification arrives.</summary>
     public TimeSpan PollInterval { get; init; } = TimeSpan.FromSeconds(1) / 3;
 
-    /// <summary>Least time between two status messages.</summary>
+    /// <summary>The minimum time between two status messages.</summary>
     public TimeSpan StatusInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long an application's check-out waits while the world is stopped.</summary>
+    /// <summary>How long an application's checkout of a connection waits during the cutover.</summary>
     public TimeSpan GateTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Most rows of the log in one read.</summary>
+    /// <summary>The maximum number of log rows in one read.</summary>
     public int LogBatch { get; init; } = 100;
 
-    /// <summary>Advisory lock of migrations: exclusive while migrating, shared by every step of a switchover.</summary>
+    /// <summary>
+    /// The advisory lock key for schema migrations. A migration holds it exclusively, and every step of a move holds it shared.
+    /// </summary>
     public long MigrationLock { get; init; } = 4919;
 
-    /// <summary>Advisory lock of the application: shared by every connection that is checked out, exclusive to stop the world.</summary>
+    /// <summary>
+    /// The application's advisory lock key. Every checked-out connection holds it shared, and the cutover holds it exclusively.
+    /// </summary>
     public long GlobalLock { get; init; } = 4369;
 
-    /// <summary>Advisory lock of whoever executes.</summary>
+    /// <summary>The advisory lock key of the participant that runs the move.</summary>
     public long ExecutorLock { get; init; } = 4370;
 
-    /// <summary>How often a leader that has nothing new to say shows that it lives.</summary>
+    /// <summary>The interval at which an otherwise idle leader sends a heartbeat.</summary>
     public TimeSpan Heartbeat => LeaderTimeout / 3;
 
-    /// <summary>Refuses limits that cannot work together.</summary>
+    /// <summary>Checks that the limits are valid and consistent.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>, naming the options and their values.</exception>
     public void Validate()
     {
@@ -71,7 +77,7 @@ public sealed record SwitchoverLimits
         ];
         foreach (var (name, value) in times)
         {
-            // Less than a millisecond is 0 to the server, and 0 there means for ever.
+            // The server rounds less than a millisecond to 0, which means no timeout.
             if (value < TimeSpan.FromMilliseconds(1) || value > TimeSpan.FromDays(1))
             {
                 throw Wrong($"{name} ({Text(value)}) must be from 0.001 s to one day");

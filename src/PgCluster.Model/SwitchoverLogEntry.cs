@@ -1,9 +1,9 @@
 namespace PgCluster;
 
-/// <summary>One row of the switchover's message log.</summary>
+/// <summary>One row of the message log of a database move.</summary>
 public sealed record SwitchoverLogEntry
 {
-    /// <summary>Its place: 1, 2, 3 and so on without gaps.</summary>
+    /// <summary>The row's position, counted from 1 without gaps.</summary>
     public required long Id { get; init; }
 
     /// <summary>When it was appended, by the server's clock.</summary>
@@ -13,13 +13,13 @@ public sealed record SwitchoverLogEntry
     public Guid? Node { get; init; }
 
     /// <summary>
-    /// What it says: hello, reset, reset-end, execute, pause, paused, done, status, error or cancel; invalid when the row cannot be read.
+    /// The message type: hello, reset, reset-end, execute, pause, paused, done, status, error or cancel; invalid for an unreadable row.
     /// </summary>
     public required string Type { get; init; }
 
-    /// <summary>The message it answers; null when it answers none.</summary>
+    /// <summary>The id of the message that this one acknowledges; null when there is none.</summary>
     public Guid? AckId { get; init; }
 
-    /// <summary>What comes with it, as JSON; empty when nothing does.</summary>
+    /// <summary>The payload as JSON; empty when there is none.</summary>
     public string Data { get; init; } = "";
 }

@@ -1,24 +1,24 @@
 namespace PgCluster;
 
-/// <summary>One participant of a switchover, or an application that is connected without being one.</summary>
+/// <summary>A participant of a database move, or a connected application that does not participate.</summary>
 public sealed record SwitchoverNodeStatus
 {
-    /// <summary>The participant's id; unknown-NAME for connections whose application_name is no participant's.</summary>
+    /// <summary>The participant's id; unknown-NAME for connections whose application_name belongs to no participant.</summary>
     public required string Id { get; init; }
 
-    /// <summary>True when it could lead a run.</summary>
+    /// <summary>True when the participant can run the move.</summary>
     public bool CanExec { get; init; }
 
-    /// <summary>True when it leads.</summary>
+    /// <summary>True when the participant is the leader of the move.</summary>
     public bool IsLeader { get; init; }
 
-    /// <summary>Seconds since it started; null when it did not answer the last reset.</summary>
+    /// <summary>Seconds since the participant started; null when it did not respond to the last reset.</summary>
     public double? UptimeSeconds { get; init; }
 
-    /// <summary>What is wrong with its configuration; null when nothing is.</summary>
+    /// <summary>The error in the participant's configuration; null when there is none.</summary>
     public string? ConfigError { get; init; }
 
-    /// <summary>Its connections to both databases, by name.</summary>
+    /// <summary>The connections to both databases, grouped by application_name.</summary>
     public IReadOnlyList<SwitchoverConnectionCount> Connections { get; init => field = Indexable.Of(value); } = [];
 }
 
@@ -28,18 +28,18 @@ public sealed record SwitchoverConnectionCount
     /// <summary>The application_name as the server shows it.</summary>
     public required string Name { get; init; }
 
-    /// <summary>The application's version out of the name; empty when the name has none.</summary>
+    /// <summary>The application's version, parsed from the name; empty when the name has none.</summary>
     public string Version { get; init; } = "";
 
     /// <summary>
-    /// A to D out of the name: participant or application on the current database, participant or application on the next one; empty when
-    /// the name has none.
+    /// The connection type, parsed from the name: A (participant) or B (application) on the current database, C or D on the next one. Empty
+    /// when the name has none.
     /// </summary>
     public string Type { get; init; } = "";
 
-    /// <summary>True when they are connected to the next database.</summary>
+    /// <summary>True for connections to the next database.</summary>
     public required bool IsNext { get; init; }
 
-    /// <summary>How many there are.</summary>
+    /// <summary>The number of connections.</summary>
     public required int Count { get; init; }
 }

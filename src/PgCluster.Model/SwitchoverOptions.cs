@@ -1,118 +1,120 @@
 namespace PgCluster;
 
-/// <summary>What a switchover moves, from where, to where, and how.</summary>
+/// <summary>The source, target and options of a database move.</summary>
 public sealed record SwitchoverOptions
 {
-    /// <summary>libpq URI of the database the application uses now; its role owns the tables or is a superuser.</summary>
+    /// <summary>The libpq URI of the source database. Its SQL role must own the tables or be a superuser.</summary>
     public required string SourceUri { get; init; }
 
-    /// <summary>libpq URI of the database it is to use; its role is a superuser or may do what <see cref="Engine"/> needs.</summary>
+    /// <summary>
+    /// The libpq URI of the target database. Its SQL role must be a superuser or have the privileges that <see cref="Engine"/> needs.
+    /// </summary>
     public required string TargetUri { get; init; }
 
     /// <summary>
-    /// How the target's server reaches the source, when that differs from <see cref="SourceUri"/>; null when not. For the logical engine.
+    /// The URI by which the target server reaches the source, for the logical engine; null to use <see cref="SourceUri"/>.
     /// </summary>
     public string? SourceUriForTarget { get; init; }
 
     /// <summary>
-    /// How the source's server reaches the target, when that differs from <see cref="TargetUri"/>; null when not. For the way back.
+    /// The URI by which the source server reaches the target, for reverse replication; null to use <see cref="TargetUri"/>.
     /// </summary>
     public string? TargetUriForSource { get; init; }
 
-    /// <summary>How the data is carried.</summary>
+    /// <summary>The replication method.</summary>
     public SwitchoverEngine Engine { get; init; }
 
-    /// <summary>How clients are held back.</summary>
+    /// <summary>How writes are stopped for the cutover.</summary>
     public SwitchoverStop Stop { get; init; }
 
-    /// <summary>Schemas to move; empty for all but the system's own.</summary>
+    /// <summary>The schemas to move; empty for all except the system schemas.</summary>
     public IReadOnlyList<string> Schemas { get; init; } = [];
 
-    /// <summary>Tables to leave out, as schema.table with * and ? as wildcards.</summary>
+    /// <summary>The tables to exclude, as schema.table with * and ? as wildcards.</summary>
     public IReadOnlyList<string> ExcludedTables { get; init; } = [];
 
-    /// <summary>Bring the schema over with pg_dump; otherwise it must be there and equal.</summary>
+    /// <summary>True to copy the schema with pg_dump. Otherwise the target must already have the same schema.</summary>
     public bool CopySchema { get; init; }
 
-    /// <summary>Make the roles of the source's server that the target's lacks, with their passwords.</summary>
+    /// <summary>True to create the source server's SQL roles that the target lacks, with their passwords.</summary>
     public bool CopyRoles { get; init; }
 
-    /// <summary>Give every object to the role of <see cref="TargetUri"/> instead of to its owner on the source.</summary>
+    /// <summary>True to give every object to the SQL role of <see cref="TargetUri"/> instead of its owner on the source.</summary>
     public bool NoOwner { get; init; }
 
-    /// <summary>Checks whose failure does not refuse the move.</summary>
+    /// <summary>The checks whose failure is accepted.</summary>
     public IReadOnlyList<SwitchoverRisk> Accept { get; init => field = value ?? []; } = [];
 
-    /// <summary>Empty tables of the target that hold rows; otherwise rows there are a reason to refuse.</summary>
+    /// <summary>True to truncate target tables that contain rows. Otherwise such tables cause a refusal.</summary>
     public bool TruncateTarget { get; init; }
 
-    /// <summary>What is compared before the flip.</summary>
+    /// <summary>How much data is compared before the cutover.</summary>
     public SwitchoverVerify Verify { get; init; } = SwitchoverVerify.Sample;
 
-    /// <summary>Tables, or parts of large ones, copied at the same time; 1 to 64.</summary>
+    /// <summary>The number of tables, or parts of large tables, that are copied in parallel; 1 to 64.</summary>
     public int Jobs { get; init; } = 2;
 
-    /// <summary>Changes that the target may lack, in bytes of WAL or rows of the change log, when clients are stopped.</summary>
+    /// <summary>The maximum lag of the target at the start of the cutover, in bytes of WAL or rows of the change log.</summary>
     public long MaxLag { get; init; } = 1_000_000;
 
     /// <summary>
-    /// Keep the source following the target after the flip, so that there is a way back until the switchover is completed.
+    /// True to replicate from the target to the source after the cutover, so that a rollback is possible until the move is completed.
     /// </summary>
     public bool WayBack { get; init; } = true;
 }
 
-/// <summary>A check of a database move that fails for a known loss or disturbance, and that a user can accept.</summary>
+/// <summary>A check of a database move that warns of a known loss or disruption, and that a user can accept.</summary>
 public enum SwitchoverRisk
 {
     /// <summary>Definitions on the target differ from the source's.</summary>
     Definitions,
 
-    /// <summary>Large objects are not all carried, or the old database continues to take writes to them.</summary>
+    /// <summary>Not all large objects are copied, or the source continues to accept writes to them.</summary>
     LargeObjects,
 
-    /// <summary>A subscription continues to write to the old database.</summary>
+    /// <summary>A subscription continues to write to the source.</summary>
     Subscriptions,
 
     /// <summary>A publication FOR ALL TABLES also publishes the tables of the move.</summary>
     AllTablePublications,
 }
 
-/// <summary>How a switchover carries data from the source to the target.</summary>
+/// <summary>The method by which a database move replicates data from the source to the target.</summary>
 public enum SwitchoverEngine
 {
-    /// <summary>Logical where the servers and rights allow it, otherwise the change log.</summary>
+    /// <summary>Logical if the servers and privileges allow it, otherwise Changelog.</summary>
     Auto = 0,
 
-    /// <summary>PostgreSQL's own publication and subscription.</summary>
+    /// <summary>PostgreSQL's logical replication, with a publication and a subscription.</summary>
     Logical,
 
     /// <summary>
-    /// Triggers that log the keys of changed rows, and syncs that bring those rows over: for servers without logical replication.
+    /// Triggers log the keys of changed rows, and those rows are copied in batches. For servers without logical replication.
     /// </summary>
     Changelog,
 }
 
-/// <summary>
-/// How clients are held back while the last changes are carried over. In each of them the tables are locked against writes as well.
-/// </summary>
+/// <summary>How writes are stopped while the last changes are replicated. Every method also locks the tables against writes.</summary>
 public enum SwitchoverStop
 {
-    /// <summary>The cluster's poolers are paused and afterwards lead to the target: applications notice nothing.</summary>
+    /// <summary>The cluster's poolers are paused, repointed to the target and resumed. Applications only see a delay.</summary>
     Pooler = 0,
 
     /// <summary>
-    /// Applications with the gate of PgCluster.Switchover wait at their next checkout and then open connections to the target.
+    /// Applications that use PgCluster.Switchover wait at their next checkout of a connection, and then connect to the target.
     /// </summary>
     Gate,
 
-    /// <summary>Nobody is held back: writers wait for the locks, and after the flip the source refuses writes of every role.</summary>
+    /// <summary>
+    /// Clients are not paused. Writers wait for the locks, and after the cutover the source refuses writes from every SQL role.
+    /// </summary>
     ReadOnly,
 }
 
-/// <summary>How much of the copy is compared with the source before the flip is allowed.</summary>
+/// <summary>How much of the target's data is compared with the source before the cutover.</summary>
 public enum SwitchoverVerify
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>No comparison.</summary>
     None = 0,
 
     /// <summary>

@@ -1,48 +1,48 @@
 namespace PgCluster;
 
-/// <summary>Where a switchover stands.</summary>
+/// <summary>The status of a database move.</summary>
 public sealed record SwitchoverStatus
 {
-    /// <summary>libpq URI of the database the application came from, without a password.</summary>
+    /// <summary>The libpq URI of the source database, without a password.</summary>
     public required string SourceUri { get; init; }
 
-    /// <summary>libpq URI of the database it goes to, without a password.</summary>
+    /// <summary>The libpq URI of the target database, without a password.</summary>
     public required string TargetUri { get; init; }
 
-    /// <summary>What the nodes have agreed on, by the message log.</summary>
+    /// <summary>The state of the participants, according to the message log.</summary>
     public SwitchoverState State { get; init; }
 
-    /// <summary>What the source says of itself.</summary>
+    /// <summary>The move state that is recorded in the source.</summary>
     public SwitchoverPointer SourcePointer { get; init; }
 
-    /// <summary>What the target says of itself.</summary>
+    /// <summary>The move state that is recorded in the target.</summary>
     public SwitchoverPointer TargetPointer { get; init; }
 
-    /// <summary>The database that takes writes, as host:port/database.</summary>
+    /// <summary>The active database, which accepts writes, as host:port/database.</summary>
     public required string InCharge { get; init; }
 
-    /// <summary>The last run; null before the first.</summary>
+    /// <summary>The id of the last run; null before the first.</summary>
     public Guid? RunId { get; init; }
 
-    /// <summary>Its engine; before the first run the one that was asked for.</summary>
+    /// <summary>The engine of the last run. Before the first run, the requested engine.</summary>
     public SwitchoverEngine Engine { get; init; }
 
-    /// <summary>True when the other database follows the one in charge, so that Start-PgSwitchover -Rollback can go back.</summary>
+    /// <summary>True while reverse replication runs, so that Start-PgSwitchover -Rollback is possible.</summary>
     public bool WayBack { get; init; }
 
-    /// <summary>Changes that the other database lacks: bytes of WAL or rows of the change log; null when nothing flows.</summary>
+    /// <summary>The lag of the inactive database, in bytes of WAL or rows of the change log; null when no replication runs.</summary>
     public long? Lag { get; init; }
 
-    /// <summary>The node that leads; null when none does.</summary>
+    /// <summary>The participant that is the leader of the move; null when there is none.</summary>
     public Guid? Leader { get; init; }
 
-    /// <summary>What the leader said last.</summary>
+    /// <summary>The leader's last status message.</summary>
     public string LastStatus { get; init; } = "";
 
-    /// <summary>Why the last run was called off; empty when it was not.</summary>
+    /// <summary>The reason why the last run was canceled; empty when it was not.</summary>
     public string LastError { get; init; } = "";
 
-    /// <summary>How far the copy is; null when none runs.</summary>
+    /// <summary>The progress of the initial copy; null when none is running.</summary>
     public SwitchoverProgress? Progress { get; init; }
 
     /// <summary>PostgreSQL version of the source.</summary>
@@ -51,52 +51,52 @@ public sealed record SwitchoverStatus
     /// <summary>PostgreSQL version of the target.</summary>
     public string TargetVersion { get; init; } = "";
 
-    /// <summary>The application's nodes and whoever else is connected.</summary>
+    /// <summary>The participants and all other connected applications.</summary>
     public IReadOnlyList<SwitchoverNodeStatus> Nodes { get; init => field = Indexable.Of(value); } = [];
 
-    /// <summary>What New-PgSwitchover was told; the URIs without passwords.</summary>
+    /// <summary>The options that were given to New-PgSwitchover. The URIs have no passwords.</summary>
     public required SwitchoverOptions Options { get; init; }
 }
 
-/// <summary>Where a switchover stands, as one participant sees it from the message log.</summary>
+/// <summary>The state of a database move, as a participant derives it from the message log.</summary>
 public enum SwitchoverState
 {
-    /// <summary>Not agreed on: nobody heard of a reset yet, or a run was cancelled. Needs a reset.</summary>
+    /// <summary>No reset has happened yet, or a run was canceled. A reset is needed.</summary>
     Unknown = 0,
 
-    /// <summary>The participants are being counted anew.</summary>
+    /// <summary>A reset is discovering the participants.</summary>
     Resetting,
 
-    /// <summary>Ready to be executed.</summary>
+    /// <summary>The move is ready to start.</summary>
     Idle,
 
-    /// <summary>The leader copies while the application works on.</summary>
+    /// <summary>The leader copies data while the application keeps running.</summary>
     Syncing,
 
-    /// <summary>The participants pause their application.</summary>
+    /// <summary>The participants are pausing their applications.</summary>
     Pausing,
 
-    /// <summary>All are paused; the leader stops the world and flips the pointer.</summary>
+    /// <summary>All participants are paused, and the leader performs the cutover.</summary>
     Executing,
 
-    /// <summary>The application works on the next database.</summary>
+    /// <summary>The application uses the next database.</summary>
     Done,
 }
 
-/// <summary>What a database says about itself: current_state of its row in pgcluster_switchover.state.</summary>
+/// <summary>The move state of a database: the column current_state in pgcluster_switchover.state.</summary>
 public enum SwitchoverPointer
 {
-    /// <summary>In charge; no switchover runs. "idle" in the database.</summary>
+    /// <summary>The database is active, and no move is running. Stored as "idle".</summary>
     Idle = 0,
 
-    /// <summary>In charge; its changes are being followed. "in_progress" in the database.</summary>
+    /// <summary>The database is active, and its changes are being replicated. Stored as "in_progress".</summary>
     InProgress,
 
-    /// <summary>Not in charge any more: the next database is. "use_next_db" in the database.</summary>
+    /// <summary>The database is no longer active, and the next database is. Stored as "use_next_db".</summary>
     UseNextDb,
 }
 
-/// <summary>How far a copy is.</summary>
+/// <summary>The progress of the initial copy.</summary>
 /// <param name="Tables">Tables to copy.</param>
 /// <param name="TablesDone">Tables copied.</param>
 /// <param name="Rows">Rows copied.</param>
@@ -104,7 +104,7 @@ public enum SwitchoverPointer
 /// <param name="Bytes">Bytes sent.</param>
 /// <param name="BytesExpected">Bytes to send, by the size of the source's tables: an estimate.</param>
 /// <param name="ElapsedSeconds">Seconds since the copy began.</param>
-/// <param name="RemainingSeconds">Seconds left at the speed so far; null before there is one.</param>
+/// <param name="RemainingSeconds">The estimated seconds left at the average speed; null until a speed is known.</param>
 /// <param name="CurrentTable">A table being copied; empty when none.</param>
 public sealed record SwitchoverProgress(
     int Tables, int TablesDone, long Rows, long RowsExpected, long Bytes, long BytesExpected, double ElapsedSeconds,

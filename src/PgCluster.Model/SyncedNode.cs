@@ -9,54 +9,54 @@ public sealed record SyncedNode
     /// <summary>The node's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Host name or address of its PostgreSQL.</summary>
+    /// <summary>The server's host name or address.</summary>
     public required string Host { get; init; }
 
-    /// <summary>TCP port of its PostgreSQL.</summary>
+    /// <summary>The server's TCP port.</summary>
     public required int Port { get; init; }
 
     /// <summary>Primary or standby.</summary>
     public NodeRole Role { get; init; }
 
-    /// <summary>Bytes of WAL it had not replayed when it was looked at; null on a primary, or when unknown.</summary>
+    /// <summary>The replay lag in bytes at the time of the probe; null on a primary, or when unknown.</summary>
     public long? LagBytes { get; init; }
 
-    /// <summary>Seconds that its replay was behind the primary; null on a primary, or when unknown.</summary>
+    /// <summary>The replay lag in seconds; null on a primary, or when unknown.</summary>
     public double? LagSeconds { get; init; }
 
-    /// <summary>What it had replayed; text form, null on a primary.</summary>
+    /// <summary>The replay position; null on a primary.</summary>
     public string? ReplayLsn { get; init; }
 
-    /// <summary>Why it was chosen.</summary>
+    /// <summary>The reason why the node was chosen.</summary>
     public string Evidence { get; init; } = "";
 
-    /// <summary>Every node with what speaks for or against it.</summary>
+    /// <summary>Every node, with the reasons why it is or is not suitable.</summary>
     public IReadOnlyList<ReadVerdict> Considered { get; init => field = Indexable.Of(value); } = [];
 }
 
-/// <summary>What a read asks of the node that serves it. Every limit given has to hold.</summary>
+/// <summary>The requirements for the node that serves a read. The node must meet all limits that are set.</summary>
 public sealed record ReadRequest
 {
-    /// <summary>Bytes of WAL the primary may have written that the node has not replayed; null for no such limit.</summary>
+    /// <summary>The maximum replay lag in bytes; null for no limit.</summary>
     public long? MaxLagBytes { get; init; }
 
-    /// <summary>How far replay may be behind the primary; null for no such limit.</summary>
+    /// <summary>The maximum replay lag in time; null for no limit.</summary>
     public TimeSpan? MaxLag { get; init; }
 
-    /// <summary>A position the node has to have replayed, to read what was written up to it; null for none.</summary>
+    /// <summary>A position that the node must have replayed, so that earlier writes are visible; null for none.</summary>
     public Lsn? PastLsn { get; init; }
 
-    /// <summary>True for the primary and nothing else.</summary>
+    /// <summary>True to accept only the primary.</summary>
     public bool ForcePrimary { get; init; }
 }
 
-/// <summary>Whether a node may serve a read, and why not.</summary>
+/// <summary>Whether a node may serve a read, with the reasons.</summary>
 /// <param name="Node">The node's name.</param>
-/// <param name="Suitable">True when it may.</param>
-/// <param name="Reasons">Each reason against it, or what speaks for it.</param>
+/// <param name="Suitable">True when the node may serve the read.</param>
+/// <param name="Reasons">The reasons why the node is unsuitable, or its lag when it is suitable.</param>
 public sealed record ReadVerdict(string Node, bool Suitable, IReadOnlyList<string> Reasons)
 {
-    /// <summary>Each reason against it, or what speaks for it.</summary>
+    /// <summary>The reasons why the node is unsuitable, or its lag when it is suitable.</summary>
     public IReadOnlyList<string> Reasons { get; init => field = Indexable.Of(value); } = Indexable.Of(Reasons);
 
     /// <inheritdoc/>

@@ -2,37 +2,37 @@ using System.Text;
 
 namespace PgCluster;
 
-/// <summary>How a write gap is measured: where the writers connect, and how they write.</summary>
+/// <summary>The options of the test writers that measure a write gap.</summary>
 public sealed record WriteGapOptions
 {
     /// <summary>
-    /// libpq URI of the clients' route, postgresql://user@host:port/database?sslmode=disable: the pooler, as a rule. A password in it is
-    /// used and never shown; without one PGPASSWORD and the password file apply, as with every libpq client.
+    /// The libpq URI that the writers connect to, usually a pooler's: postgresql://user@host:port/database?sslmode=disable. A password in
+    /// it is used but never shown. Without one, PGPASSWORD and the password file apply, as in libpq.
     /// </summary>
     public required string Uri { get; init; }
 
-    /// <summary>Writers at the same time, each on its own connection: 1 to 1000.</summary>
+    /// <summary>The number of concurrent writers, each with its own connection; 1 to 1000.</summary>
     public int Writers { get; init; } = 16;
 
-    /// <summary>How long a writer rests between an acknowledgement and its next commit: up to a minute. Counts into the gap.</summary>
+    /// <summary>The delay between a writer's commits, up to a minute. It counts towards the gap.</summary>
     public TimeSpan PauseBetweenCommits { get; init; }
 
-    /// <summary>How long one commit may take before its writer gives up on it: whole seconds, 1 to 3600.</summary>
+    /// <summary>The timeout of one commit, in whole seconds from 1 to 3600.</summary>
     public TimeSpan StatementTimeout { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>How long one attempt to connect may take: whole seconds, 1 to 600.</summary>
+    /// <summary>The timeout of one connection attempt, in whole seconds from 1 to 600.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long stopping waits for the commits in flight; more than zero, at most an hour.</summary>
+    /// <summary>How long to wait for commits in flight when the measurement stops; more than zero, at most an hour.</summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(15);
 
-    /// <summary>How long reading the table back may take, attempts again included; more than zero, at most an hour.</summary>
+    /// <summary>The timeout for reading the table back, including retries; more than zero, at most an hour.</summary>
     public TimeSpan VerifyTimeout { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>Schema of the run's table, which must exist; null for the first one of the user's search_path.</summary>
+    /// <summary>The existing schema for the test table; null for the first schema in the user's search_path.</summary>
     public string? Schema { get; init; }
 
-    /// <summary>Everything but the URI, which may hold a password.</summary>
+    /// <summary>Prints everything except the URI, which may contain a password.</summary>
     private bool PrintMembers(StringBuilder builder)
     {
         builder.Append("Writers = ").Append(Writers)

@@ -2,30 +2,32 @@ using System.Globalization;
 
 namespace PgCluster;
 
-/// <summary>What a set of writers saw: how long nothing could be committed, and whether every acknowledged commit is there.</summary>
+/// <summary>
+/// The measurements of the test writers: the longest interruption of commits, and whether any acknowledged commit was lost.
+/// </summary>
 public sealed record WriteGapReport
 {
-    /// <summary>Writers that ran at the same time, each on its own connection.</summary>
+    /// <summary>The number of concurrent writers, each with its own connection.</summary>
     public required int Writers { get; init; }
 
-    /// <summary>Commits acknowledged.</summary>
+    /// <summary>The number of acknowledged commits.</summary>
     public required long Commits { get; init; }
 
-    /// <summary>Longest time in which no writer's commit was acknowledged, in milliseconds.</summary>
+    /// <summary>The longest time in which no commit of any writer was acknowledged, in milliseconds.</summary>
     public required double WriteGapMs { get; init; }
 
-    /// <summary>Longest time one single commit took, in milliseconds.</summary>
+    /// <summary>The duration of the slowest commit, in milliseconds.</summary>
     public double LongestCommitMs { get; init; }
 
     /// <summary>
-    /// Writers that were without an acknowledged commit for ten seconds longer than the gap lasted, attempts to connect again included.
+    /// The number of writers that waited ten seconds longer for an acknowledgement than the gap lasted, including reconnection attempts.
     /// </summary>
     public int HungWriters { get; init; }
 
-    /// <summary>Statements or connections that ended in an error.</summary>
+    /// <summary>The number of statements and connection attempts that failed.</summary>
     public required long ClientErrors { get; init; }
 
-    /// <summary>Connections that had to be made again.</summary>
+    /// <summary>The number of reconnections.</summary>
     public long Reconnects { get; init; }
 
     /// <summary>Acknowledged commits that are not in the database.</summary>
@@ -34,23 +36,25 @@ public sealed record WriteGapReport
     /// <summary>Commits that are in the database twice.</summary>
     public required long DoubledCommits { get; init; }
 
-    /// <summary>Commits whose client saw an error and that are in the database all the same: neither lost nor an error of ours.</summary>
+    /// <summary>Commits that returned an error to the client but are in the database. They do not count as lost.</summary>
     public long AmbiguousCommits { get; init; }
 
-    /// <summary>Seconds the writers ran.</summary>
+    /// <summary>The duration of the measurement in seconds.</summary>
     public double DurationSeconds { get; init; }
 
-    /// <summary>The errors by what they said, in the order in which they came first; those beyond the first twenty as one.</summary>
+    /// <summary>
+    /// The errors grouped by message, in the order of their first occurrence. Messages beyond the first twenty are combined.
+    /// </summary>
     public IReadOnlyList<WriteError> Errors { get; init => field = Indexable.Of(value); } = [];
 
     internal CommitSeries? Series { get; init; }
 }
 
-/// <summary>What clients were told, and how often.</summary>
+/// <summary>An error that clients received, with its frequency.</summary>
 /// <param name="Text">SQLSTATE and message, as the client saw them.</param>
-/// <param name="Count">How many statements or connections ended in it.</param>
-/// <param name="AfterSeconds">When it came first, in seconds since the writers began.</param>
-/// <param name="LastAfterSeconds">When it came last.</param>
+/// <param name="Count">The number of statements and connection attempts that failed with it.</param>
+/// <param name="AfterSeconds">The first occurrence, in seconds since the writers started.</param>
+/// <param name="LastAfterSeconds">The last occurrence, in seconds since the writers started.</param>
 public sealed record WriteError(string Text, long Count, double AfterSeconds, double LastAfterSeconds)
 {
     /// <inheritdoc/>

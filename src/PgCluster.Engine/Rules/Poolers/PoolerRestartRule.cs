@@ -60,16 +60,14 @@ internal static class PoolerRestartRule
             { Dropped: > 0 } when !mayDrop => Refuse(string.Create(
                 CultureInfo.InvariantCulture,
                 $"{snapshot.Dropped} of its {snapshot.Clients.Count} clients would be disconnected, because an online restart "
-                    + $"cannot transfer "
-                    + $"TLS connections; use -Force to restart anyway")),
+                    + $"cannot transfer TLS connections; use -Force to restart anyway")),
             { Clients.Count: > 0 } when lost.Length > 0 && !mayDrop => Refuse(
                 $"an online restart does not transfer the clients' values of {string.Join(", ", lost)} (track_extra_parameters), "
                     + "so a client could get another client's value; use -Force to restart anyway"),
             { WithPrepared: > 0 } when !mayDrop => Refuse(string.Create(
                 CultureInfo.InvariantCulture,
                 $"{snapshot.WithPrepared} of its {snapshot.Clients.Count} clients would get errors, because an online restart does "
-                    + $"not transfer "
-                    + $"prepared statements; use -Force to restart anyway")),
+                    + $"not transfer prepared statements; use -Force to restart anyway")),
             _ => null,
         };
 
@@ -123,8 +121,7 @@ internal static class PoolerRestartRule
             ? Refuse(Reason.PreflightFailed, string.Create(
                 CultureInfo.InvariantCulture,
                 $"its limit of open files is {process.OpenFiles}, but a process started by its controller gets only "
-                    + $"{controller.OpenFiles}; "
-                    + $"raise LimitNOFILE in the controller's systemd unit"))
+                    + $"{controller.OpenFiles}; raise LimitNOFILE in the controller's systemd unit"))
             : null;
 
         PgClusterException Refuse(Reason reason, string why) => new(reason, string.Create(
@@ -146,10 +143,8 @@ internal static class PoolerRestartRule
         new(Reason.PreflightFailed, $"cannot restart PgBouncer {pooler} online: {why}") { Target = pooler };
 
     private static IEnumerable<KeyValuePair<string, string>> Databases(PoolerSnapshot snapshot) =>
-        snapshot.Databases.Where(d => !d.IsConsole)
-            .Select(
-                d => KeyValuePair.Create(
-                    d.Name, string.Create(CultureInfo.InvariantCulture, $"{d.Host ?? "socket"}:{d.Port}/{d.Database}")));
+        snapshot.Databases.Where(d => !d.IsConsole).Select(d =>
+            KeyValuePair.Create(d.Name, string.Create(CultureInfo.InvariantCulture, $"{d.Host ?? "socket"}:{d.Port}/{d.Database}")));
 
     private static IEnumerable<string> Differences(
         IEnumerable<KeyValuePair<string, string>> before, IEnumerable<KeyValuePair<string, string>> after)
