@@ -31,6 +31,7 @@ try
             return 0;
         case "pack" when words.Count == 0:
             log.WriteLine($"packed {ModulePackage.Write(await PackForUsersAsync(), repository.Packages)}");
+            log.WriteLine($"packed the .NET libraries in {await LibraryPackages.WriteAsync(repository, log, cancelled.Token)}");
             return 0;
         case "install" when words is [] or ["--scope", _]:
             log.WriteLine($"installed {Installer.Install(await PackForUsersAsync(), words.ElementAtOrDefault(1) ?? "user")}");

@@ -98,7 +98,7 @@ public sealed record ConnectionTag
 
         if (segments[0] != "SWO")
         {
-            error = $"its last word begins with '{segments[0]}:' instead of 'SWO:'";
+            error = $"its third field begins with '{segments[0]}:' instead of 'SWO:'";
             return null;
         }
 
