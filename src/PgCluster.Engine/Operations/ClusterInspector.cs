@@ -6,16 +6,18 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Adds to a view the facts that cost sessions or processes on the nodes, for the plan or checkup that needs them. A fact that cannot be
-/// read is recorded as unknown, with the reason.
+/// Adds the facts that need extra sessions or processes on the nodes to a view. Only the plans and health checks that need them pay for
+/// them. A fact that cannot be read is recorded as unknown, with the reason.
 /// </summary>
 internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    /// <summary>Every node is inspected and connects to every other one.</summary>
+    /// <summary>Inspects every node, and tests the replication connection from each node to every other.</summary>
     public Task<ClusterView> ForCheckupAsync(ClusterView view, CancellationToken cancellationToken) =>
         InspectAsync(view, _ => true, cancellationToken);
 
-    /// <summary>Every node is inspected and connects to the target; the primary lists its open transactions and unlogged tables.</summary>
+    /// <summary>
+    /// Inspects every node, tests its replication connection to the target, and reads the primary's open transactions and unlogged tables.
+    /// </summary>
     /// <param name="target">The node to promote; null when there is none.</param>
     public async Task<ClusterView> ForFailoverAsync(ClusterView view, string? target, CancellationToken cancellationToken)
     {
@@ -31,7 +33,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         return await WithBlockersAsync(view, cancellationToken);
     }
 
-    /// <summary>Every node is inspected; the primary lists its open transactions.</summary>
+    /// <summary>Inspects every node, and reads the primary's open transactions.</summary>
     public async Task<ClusterView> ForRestartAsync(ClusterView view, CancellationToken cancellationToken) =>
         await WithBlockersAsync(await InspectAsync(view, _ => false, cancellationToken), cancellationToken);
 
@@ -61,7 +63,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
                 return node;
             }
 
-            // Each node begins with the one after itself, so that the trials do not all need a WAL sender of the same server at once.
+            // Each node starts with the next one in the list, so that the tests do not all need a WAL sender on the same server at once.
             string[] others = [.. upstreams.SkipWhile(n => n != node.Name).Skip(1), .. upstreams.TakeWhile(n => n != node.Name)];
             var timeout = NodeInspection.StepTimeout * (others.Length + 1);
             var (inspection, error) = await AskAsync(node, (agent, ct) => agent.InspectServerAsync(others, ct), timeout, cancellationToken);
@@ -79,7 +81,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         try
         {
             return node.IsPgcm
-                ? (null, "the agent is pgsql-cluster-manager's")
+                ? (null, "the node runs the pgsql-cluster-manager agent")
                 : (await ask(peers.Node(node.Name), limit.Token), null);
         }
         catch (PgClusterException e)
@@ -88,7 +90,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return (null, string.Create(CultureInfo.InvariantCulture, $"no answer within {timeout.TotalSeconds:0.###} s"));
+            return (null, string.Create(CultureInfo.InvariantCulture, $"the agent did not respond within {timeout.TotalSeconds:0.###} s"));
         }
     }
 }

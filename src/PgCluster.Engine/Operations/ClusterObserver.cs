@@ -7,8 +7,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Looks at a whole cluster: store, agents and keepers all at once, each within the health check's timeout, so that a dead host
-/// delays nobody. What does not answer is a row with a state, never an error.
+/// Reads the state of a cluster. It queries etcd, the agents and the pooler controllers in parallel, each within
+/// failover.health_check_timeout, so that a dead host does not delay the others. An unreachable member is reported as a state, not thrown.
 /// </summary>
 internal sealed class ClusterObserver(ClusterScope cluster)
 {
@@ -17,11 +17,11 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     private readonly ClusterConfig _config = cluster.Config;
     private readonly ClusterInspector _inspector = new(cluster.Peers, cluster.Config, cluster.Time);
 
-    /// <summary>Every node of the configuration.</summary>
+    /// <summary>Observes every configured node.</summary>
     public Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken) =>
         cluster.Manager.ObserveNodesAsync(cluster, cancellationToken);
 
-    /// <summary>Every node as its own agent reports it, for a manager that has an agent on each node.</summary>
+    /// <summary>Asks each node's own agent for its status. For managers that have an agent on every node.</summary>
     public async Task<IReadOnlyList<NodeObservation>> AskAgentsAsync(CancellationToken cancellationToken)
     {
         var suspended = SuspendedAsync(cancellationToken);
@@ -31,7 +31,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         return [.. Combine(reports, await suspended, ahead).Zip(answers, (node, answer) => node with { IsPgcm = answer.IsPgcm })];
     }
 
-    /// <summary>Every pooler configured or registered.</summary>
+    /// <summary>Observes every pooler that is configured or has registered in etcd.</summary>
     public async Task<IReadOnlyList<PoolerObservation>> ObservePoolersAsync(CancellationToken cancellationToken)
     {
         var registered = await ListOrEmptyAsync(StoreKeys.Poolers, cancellationToken);
@@ -63,7 +63,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             await AskAsync(p.Info, cancellationToken), reports.GetValueOrDefault(p.Info.Name), p.Configured)));
     }
 
-    /// <summary>The whole cluster.</summary>
+    /// <summary>Observes etcd, the nodes and the poolers.</summary>
     public async Task<ClusterView> ObserveAsync(CancellationToken cancellationToken)
     {
         var health = _store.GetHealthAsync(cancellationToken);
@@ -104,24 +104,24 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         return view;
     }
 
-    /// <summary>The whole cluster, with the expensive facts that the plan of a failover needs.</summary>
+    /// <summary>Observes the cluster, including the expensive facts that a failover plan needs.</summary>
     public async Task<ClusterView> ObserveForFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) =>
         await InspectForFailoverAsync(await ObserveAsync(cancellationToken), request, cancellationToken);
 
-    /// <summary>Adds those facts to a view.</summary>
+    /// <summary>Adds the expensive facts that a failover plan needs to an existing view.</summary>
     public Task<ClusterView> InspectForFailoverAsync(ClusterView view, FailoverRequest request, CancellationToken cancellationToken) =>
         _inspector.ForFailoverAsync(view, cluster.Manager.AssessFailover(view, request, _config.Failover).To, cancellationToken);
 
-    /// <summary>The whole cluster, with the expensive facts that the plan of a restart needs.</summary>
+    /// <summary>Observes the cluster, including the expensive facts that a restart plan needs.</summary>
     public async Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) =>
         await _inspector.ForRestartAsync(await ObserveAsync(cancellationToken), cancellationToken);
 
-    /// <summary>The whole cluster, with the expensive facts that a checkup needs.</summary>
+    /// <summary>Observes the cluster, including the expensive facts that Test-PgCluster needs.</summary>
     public async Task<ClusterView> ObserveForCheckupAsync(CancellationToken cancellationToken) =>
         await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), cancellationToken);
 
     /// <summary>
-    /// The standbys that are ahead of the primary. The reports were made at different moments, so the primary is asked again.
+    /// Finds the standbys that are ahead of the primary. The reports were taken at different times, so the primary is queried again.
     /// </summary>
     public async Task<IReadOnlyCollection<string>> FindAheadAsync(
         IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers, CancellationToken cancellationToken)
@@ -137,9 +137,9 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     }
 
     /// <summary>
-    /// Turns the agents' reports into rows: lag, synchronous state and upstream come from looking at all of them together.
+    /// Combines the agents' reports into observations. Lag, synchronous state and upstream are derived from all reports together.
     /// </summary>
-    /// <param name="answers">Of each node what its agent answered, or why there is no answer.</param>
+    /// <param name="answers">Each node's report, or the reason why there is none.</param>
     /// <param name="suspended">The nodes out of service.</param>
     /// <param name="ahead">The result of <see cref="FindAheadAsync"/>: the lag of these standbys is unknown, not 0.</param>
     public IReadOnlyList<NodeObservation> Combine(
@@ -198,7 +198,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         })];
     }
 
-    /// <summary>The nodes out of service; none when the store does not say: its health is a row of its own.</summary>
+    /// <summary>Reads the nodes that are out of service. Empty when etcd fails, which is reported separately.</summary>
     public async Task<IReadOnlyDictionary<string, NodeSuspension>> SuspendedAsync(CancellationToken cancellationToken)
     {
         try
@@ -211,7 +211,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         }
     }
 
-    /// <summary>Who led last and how far it had written; null when the store does not say.</summary>
+    /// <summary>Reads the last leader and its WAL position; null when there is no record or etcd fails.</summary>
     public async Task<LastLeader?> LastLeaderAsync(CancellationToken cancellationToken)
     {
         try
@@ -260,22 +260,22 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         }
         catch (PgClusterException)
         {
-            // The store's health is a row of its own; without it the configuration says which poolers there are.
+            // The failure of etcd is reported separately. The configured poolers can still be observed.
             return [];
         }
     }
 
     private async Task<T> WithinAsync<T>(Func<CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
-        using var budget = new TimeLimit(_config.Failover.HealthCheckTimeout, cluster.Time, cancellationToken);
+        using var timeout = new TimeLimit(_config.Failover.HealthCheckTimeout, cluster.Time, cancellationToken);
         try
         {
-            return await ask(budget.Token);
+            return await ask(timeout.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(Reason.AgentUnreachable, string.Create(
-                CultureInfo.InvariantCulture, $"no answer within {_config.Failover.HealthCheckTimeout.TotalSeconds:0.###} s"));
+                CultureInfo.InvariantCulture, $"no response within {_config.Failover.HealthCheckTimeout.TotalSeconds:0.###} s"));
         }
     }
 }

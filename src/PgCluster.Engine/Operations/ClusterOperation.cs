@@ -5,11 +5,11 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>A cluster with the nodes that it had at one moment, and the ways to them.</summary>
+/// <summary>A cluster's configuration at one moment, with the connections to etcd and to the daemons.</summary>
 internal sealed record ClusterScope(
     IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time, IClusterManager Manager);
 
-/// <summary>An operation on a cluster: it works under the cluster's lock, and its report goes to the cluster's history.</summary>
+/// <summary>An operation that runs under the cluster lock and writes its report to the cluster's history.</summary>
 internal abstract class ClusterOperation(ClusterScope cluster, string why, string actor)
     : Operation(cluster.Time, cluster.Config.Failover.UndoTimeout, why, actor)
 {
@@ -33,31 +33,31 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
 
     protected ClusterObserver Observer => field ??= new(cluster);
 
-    /// <summary>What proves the lock to the agents.</summary>
-    protected OperationToken Token => _token ?? throw new InvalidOperationException("the lock comes first");
+    /// <summary>Proves to the agents that this operation holds the cluster lock.</summary>
+    protected OperationToken Token => _token ?? throw new InvalidOperationException("the lock step has not run yet");
 
     protected bool WasLocked => _token is not null;
 
-    /// <summary>What others are told who find the lock taken.</summary>
+    /// <summary>The purpose that other callers see while this operation holds the lock.</summary>
     protected virtual string Purpose => $"{Plan.Kind} of {Plan.Node}";
 
-    /// <summary>The lock that the caller holds already; null when the operation takes its own.</summary>
+    /// <summary>The key of a lock that the caller already holds; null when the operation acquires its own.</summary>
     protected virtual string? HeldLockKey => null;
 
-    /// <summary>Looks at the cluster and makes the plan. Changes nothing.</summary>
+    /// <summary>Observes the cluster and builds the plan. Changes nothing.</summary>
     public abstract Task<OperationPlan> PlanAsync(CancellationToken cancellationToken);
 
-    protected void LockStep(string text = "take the cluster's lock") =>
-        Step("lock", text, null, Options.LockTimeout, LockAsync, ("give the lock back, at the end in any case", null), atEnd: UnlockAsync);
+    protected void LockStep(string text = "acquire the cluster lock") =>
+        Step("lock", text, null, Options.LockTimeout, LockAsync, ("release the lock (always done at the end)", null), atEnd: UnlockAsync);
 
     protected void CheckpointStep(string primary) =>
-        Step("checkpoint", $"checkpoint {primary}, so that the one at shutdown is small", [primary], CheckpointTimeout, Guarded(async ct =>
+        Step("checkpoint", $"run CHECKPOINT on {primary} to shorten its shutdown", [primary], CheckpointTimeout, Guarded(async ct =>
         {
             await Peers.Node(primary).CheckpointAsync(Token, ct);
             return "";
         }));
 
-    /// <summary>Ends a step as soon as the lock is lost, and says so.</summary>
+    /// <summary>Wraps a step so that it fails with <see cref="Reason.LockLost"/> as soon as the lock is lost.</summary>
     protected virtual StepAction Guarded(StepAction step) => async cancellationToken =>
     {
         var lost = _lock?.Lost ?? CancellationToken.None;
@@ -71,7 +71,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         }
         catch (OperationCanceledException e) when (lost.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.LockLost, "the lease of the cluster's lock ended", e) { IsUndoSafe = !hasBegun };
+            throw new PgClusterException(Reason.LockLost, "the lease of the cluster lock expired", e) { IsUndoSafe = !hasBegun };
         }
     };
 
@@ -81,7 +81,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         {
             _token = await Store.GetLockAsync(Keys.Lock, cancellationToken) is { } owner && owner.Key == held
                 ? new OperationToken(Plan.Id, held, owner.CreateRevision)
-                : throw new PgClusterException(Reason.LockLost, $"the caller's lock {held} does not hold the cluster");
+                : throw new PgClusterException(Reason.LockLost, $"the caller no longer holds the cluster lock ({held})");
         }
         else
         {
@@ -100,7 +100,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
             await held.DisposeAsync();
         }
 
-        return WasLocked ? "given back" : "was not held";
+        return WasLocked ? "lock released" : "the lock was not held";
     }
 
     protected override Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(Store, report, Options.UndoTimeout, Time);

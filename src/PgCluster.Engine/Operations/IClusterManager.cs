@@ -4,7 +4,7 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// What decides which server is the primary, as observations, checks and operations use it. Methods that take a view are pure.
+/// The component that decides which server is the primary: PgCluster's own agents or Pacemaker. Methods that take a view are pure.
 /// A difference between managers that needs no code of its own is a <see cref="ManagerCapability"/>.
 /// </summary>
 internal interface IClusterManager
@@ -17,27 +17,27 @@ internal interface IClusterManager
 
     bool Has(ManagerCapability capability) => Kind.Has(capability);
 
-    /// <summary>Every node of the configuration. A node that does not answer is a row with a state, not an error.</summary>
+    /// <summary>Observes every configured node. An unreachable node is reported as a state, not thrown.</summary>
     Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(ClusterScope cluster, CancellationToken cancellationToken);
 
     /// <summary>The node that the manager has chosen as the primary; null when there is none, or it is unknown.</summary>
     string? LeaderOf(ClusterView view);
 
-    /// <summary>The checks, candidates and target of a failover: a plan without steps.</summary>
+    /// <summary>Returns the checks, candidates and target of a failover, as a plan without steps.</summary>
     OperationPlan AssessFailover(ClusterView view, FailoverRequest request, FailoverConfig options);
 
     FailoverOperation CreateFailover(ClusterScope cluster, FailoverRequest request);
 
-    /// <summary>The checks of Test-PgCluster that say whether the manager would replace a lost primary.</summary>
+    /// <summary>The Test-PgCluster checks that show whether the manager can replace a failed primary.</summary>
     IEnumerable<PreflightCheck> Check(CheckupFacts facts);
 
-    /// <summary>The checks that say whether the manager would let a node be repaired.</summary>
+    /// <summary>The checks that show whether the manager allows a node to be repaired.</summary>
     IEnumerable<PreflightCheck> CheckRepair(ClusterView view, string node);
 
     /// <summary>Why the manager does not yet regard a node in its correct role as ready; null when it does.</summary>
     string? WhyNotReady(ClusterView view, NodeObservation node);
 
-    /// <summary>Returns when a suspension that is recorded in etcd is in effect.</summary>
+    /// <summary>Waits until the maintenance mode that is recorded in etcd is in effect.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.StepTimeout"/>: the suspension stays recorded.</exception>
     Task UntilSuspendedAsync(ClusterScope cluster, ClusterSuspension suspension, CancellationToken cancellationToken);
 

@@ -58,13 +58,13 @@ internal sealed record Cib
         }
         catch (XmlException e)
         {
-            throw new PgClusterException(Reason.NotSupportedHere, $"cibadmin did not print a cluster information base: {e.Message}", e);
+            throw new PgClusterException(Reason.NotSupportedHere, $"could not parse the output of cibadmin: {e.Message}", e);
         }
 
         if (cib.Name.LocalName != "cib" || cib.Element("configuration") is not { } configuration)
         {
             throw new PgClusterException(
-                Reason.NotSupportedHere, $"cibadmin did not print a cluster information base: its document is a <{cib.Name.LocalName}>");
+                Reason.NotSupportedHere, $"could not parse the output of cibadmin: the root element is <{cib.Name.LocalName}>, not <cib>");
         }
 
         var options = Pairs(configuration.Element("crm_config"));

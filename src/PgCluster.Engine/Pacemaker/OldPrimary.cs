@@ -69,7 +69,7 @@ internal sealed class OldPrimary(PacemakerContext node)
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNeeded"/>: it is not clean; nothing was done.</exception>
     public async Task<string> SettleAsync(PacemakerRoles roles, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        var proven = "no lock file was in the way";
+        var proven = "there was no lock file to remove";
         if (node.Pacemaker.HasLockFile(roles.Resource.TemporaryDirectory))
         {
             var plan = RejoinRule.Decide(await node.Server.StandbySource.InspectAsync(upstream, cancellationToken), new RejoinOptions());
@@ -77,7 +77,7 @@ internal sealed class OldPrimary(PacemakerContext node)
             {
                 throw new PgClusterException(
                     Reason.NodeNeeded,
-                    $"{node.Self.Name} cannot simply replicate from {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back")
+                    $"{node.Self.Name} cannot replicate from {upstream.Name} without a repair: {plan.Why}; run Repair-PgClusterNode")
                     {
                         Target = node.Self.Name
                     };
@@ -86,7 +86,7 @@ internal sealed class OldPrimary(PacemakerContext node)
             _owesRefresh = true;
             node.Pacemaker.RemoveLockFile(roles.Resource.TemporaryDirectory);
             PacemakerLog.LockFileRemoved(node.Logger, upstream.Name, plan.Why);
-            proven = $"the lock file of an old primary was removed, because {plan.Why}";
+            proven = $"the old primary's lock file was removed because {plan.Why}";
         }
 
         _mayHaveFailed = true;

@@ -59,14 +59,14 @@ internal sealed class PacemakerAgents(Func<string, IPacemakerAgent> agentOf, Clu
             catch (OperationCanceledException e)
             {
                 failure ??= new PgClusterException(
-                    Reason.AgentUnreachable, $"the agent of {agent.Name} does not answer", e) { Target = agent.Name };
+                    Reason.AgentUnreachable, $"the agent of {agent.Name} does not respond", e) { Target = agent.Name };
                 toAsk.Enqueue((agent.Name, agent.Patience * 3));
             }
         }
 
         throw new PgClusterException(
             failure?.Reason ?? Reason.Cancelled,
-            $"the constraint is left in Pacemaker until an agent that reaches it takes it back: {failure?.Message ?? "nobody was asked"}",
+            $"could not remove the move constraint (an agent removes it when it reaches Pacemaker): {failure?.Message ?? "cancelled"}",
             failure) { Target = first };
     }
 

@@ -143,7 +143,8 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
             ? roles
             : throw new PgClusterException(
                 Reason.NoEligibleCandidate,
-                $"Pacemaker does not have {target} as the synchronous standby any more: {server?.Evidence ?? "it does not know it"}")
+                $"Pacemaker no longer reports {target} as the synchronous standby: "
+                    + $"{server?.Evidence ?? "the node is unknown to Pacemaker"}")
                 {
                     Target = target
                 };

@@ -35,7 +35,7 @@ internal static class PacemakerDataDirectory
             catch (PgClusterException e)
             {
                 throw new PgClusterException(
-                    e.Reason, $"node {node.Name} has no data_directory, and Pacemaker does not say which it is: {e.Message}",
+                    e.Reason, $"node {node.Name} has no data_directory, and it could not be read from Pacemaker: {e.Message}",
                     e) { Target = node.Name };
             }
         }

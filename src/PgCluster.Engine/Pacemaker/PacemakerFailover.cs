@@ -23,7 +23,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             {
                 Checks = [.. Plan.Checks, rehearsed],
                 Steps = rehearsed.Status == CheckStatus.Failed ? [] : Plan.Steps,
-                Forecast = rehearsed.Status == CheckStatus.Passed ? $"Pacemaker would do: {rehearsed.Evidence}" : null,
+                Forecast = rehearsed.Status == CheckStatus.Passed ? $"Pacemaker would run these actions: {rehearsed.Evidence}" : null,
             };
         }
 
@@ -49,14 +49,15 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
         PauseStep();
         Step(StepNames.Move, $"ask Pacemaker to move the primary from {from} to {target}", [target], Options.MigrateTimeout,
-            Guarded(MoveAsync), undo: ("take the constraint back, at the end in any case, and wait for a primary", UndoMoveAsync),
+            Guarded(MoveAsync), undo: ("remove the constraint (always done at the end), and wait for a primary", UndoMoveAsync),
             atEnd: ClearAsync);
         Step(StepNames.Promote, $"wait until {target} accepts writes, and publish its address", [target], Options.MigrateTimeout,
             Guarded(PromoteAsync), pointOfNoReturn: true);
         ResumeSteps();
-        Step("clear", "take back the constraint that moved the primary", [target], Options.MigrateTimeout, ClearAsync);
+        Step("clear", "remove the constraint that moved the primary", [target], Options.MigrateTimeout, ClearAsync);
         Step("settle",
-            $"{(isPgcm ? "wait until the others" : $"have {from} started as a standby where that is safe, and wait until all")} stream "
+            $"{(isPgcm ? "wait until the other standbys" : $"start {from} as a standby if that is safe, and wait until all standbys")} "
+                + $"stream "
                 + $"from {target}",
             standbys, Options.FollowTimeout, ct => SettleAsync(standbys, ct));
     }
@@ -72,14 +73,14 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             return actions.Count > 0
                 ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
                 : new PreflightCheck(
-                    Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}",
-                    "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);
+                    Name, CheckStatus.Failed, $"Pacemaker would take no action on a request to move the primary to {target}",
+                    "run crm_simulate --live-check -s to see why", Reason.TargetNotEligible);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             return new PreflightCheck(
-                Name, CheckStatus.Warning, $"what Pacemaker would do cannot be rehearsed: {e.Message}",
-                "see whether crm_simulate is installed there");
+                Name, CheckStatus.Warning, $"could not simulate the move in Pacemaker: {e.Message}",
+                "check that crm_simulate is installed on the nodes");
         }
     }
 
@@ -101,7 +102,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
                     return string.Create(
                         CultureInfo.InvariantCulture,
                         $"revision {Plan.Revision}, {Target.Name} is the synchronous standby and has replayed "
-                            + $"{target.Postgres?.ReplayLsn?.ToString() ?? "what its agent does not say"}");
+                            + $"{target.Postgres?.ReplayLsn?.ToString() ?? "to an unknown position"}");
                 }
 
                 if (seen is not { Error: null, Synchronous: null } || seen.Primary != Plan.From)
@@ -124,20 +125,20 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         if (new[] { primary, target }.FirstOrDefault(n => !n.Answers) is { } silent)
         {
             throw new PgClusterException(
-                Reason.AgentUnreachable, $"the agent of {silent.Name} does not answer: {silent.Node.Evidence}") { Target = silent.Name };
+                Reason.AgentUnreachable, $"the agent of {silent.Name} does not respond: {silent.Node.Evidence}") { Target = silent.Name };
         }
 
         if (!primary.IsRunningPrimary)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"{primary.Name} is {primary.Node.Role} and {primary.Node.State} now") { Target = primary.Name };
+                Reason.PlanStale, $"{primary.Name} is now {primary.Node.Role} and {primary.Node.State}") { Target = primary.Name };
         }
     }
 
     private PgClusterException Stale(PacemakerReport? seen, Exception? inner) => new(
         Reason.PlanStale,
-        $"Pacemaker has {seen?.Primary ?? "nobody"} as the primary and {seen?.Synchronous ?? "nobody"} as its synchronous standby "
-            + $"now{(seen?.Error is { } error ? $": {error}" : "")}",
+        $"Pacemaker now reports {seen?.Primary ?? "no node"} as the primary and {seen?.Synchronous ?? "no node"} as the synchronous "
+            + $"standby{(seen?.Error is { } error ? $": {error}" : "")}",
         inner) { Target = Target.Name };
 
     private async Task<string> MoveAsync(CancellationToken cancellationToken)
@@ -157,8 +158,8 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            // Nothing of ours was decided: with the constraint gone Pacemaker chooses, and whoever it is will be waited for.
-            throw new PgClusterException(Reason.PlanStale, $"Pacemaker did not make {Target.Name} the primary in time: {e.Message}", e)
+            // PgCluster has recorded no decision. Once the constraint is removed, Pacemaker chooses a primary and the undo waits for it.
+            throw new PgClusterException(Reason.PlanStale, $"Pacemaker did not promote {Target.Name} in time: {e.Message}", e)
             {
                 Target = Target.Name,
                 Remedy = "Find the cause with crm_mon -1 -A -f. If Pacemaker only needs more time, raise failover.migrate_timeout.",
@@ -180,7 +181,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             if (nodes.FirstOrDefault(n => n.IsRunningPrimary && (n.IsPgcm || n.Pacemaker?.Primary == n.Name)) is { Name: var name })
             {
                 Primary = name;
-                return $"{cleared}; {name} is the primary{(name == Plan.From ? " still" : "")}, "
+                return $"{cleared}; {name} is {(name == Plan.From ? "still " : "")}the primary, "
                     + $"and {await LeadToAsync(Config.Node(name), cancellationToken)}";
             }
 
@@ -195,12 +196,12 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         if (!_asked)
         {
-            return "nothing was left";
+            return "there was no constraint to remove";
         }
 
         await agents.ClearMoveAsync(Time, Promotion is null ? Plan.From! : Target.Name, cancellationToken);
         _asked = false;
-        return "the constraint was taken back";
+        return "the constraint was removed";
     }
 
     private async Task<string> SettleAsync(string[] nodes, CancellationToken cancellationToken)
@@ -210,11 +211,11 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         if (!Config.Pacemaker.ClearLockFile)
         {
             left.Remove(Plan.From!);
-            settled = $"; {Plan.From} is left down (pacemaker.clear_lock_file)";
+            settled = $"; {Plan.From} stays stopped (pacemaker.clear_lock_file is false)";
         }
         else if (!left.Contains(Plan.From!))
         {
-            settled = $"; {Plan.From} is left as Pacemaker has it";
+            settled = $"; {Plan.From} was not restarted by PgCluster";
         }
         else
         {

@@ -45,8 +45,8 @@ internal static class PacemakerFailoverChecks
                     c.Node, false, 0,
                     [
                         .. c.Eligible ? [] : c.Reasons,
-                        $"Pacemaker does not have it as the synchronous standby: "
-                            + $"{view.Pacemaker?.Of(c.Node)?.Evidence ?? "nothing is known of it there"}"
+                        $"is not Pacemaker's synchronous standby: "
+                            + $"{view.Pacemaker?.Of(c.Node)?.Evidence ?? "Pacemaker has no status for it"}"
                     ]))
             .ToArray();
         return [.. judged.Where(c => c.Eligible), .. judged.Where(c => !c.Eligible)];
@@ -64,7 +64,7 @@ internal static class PacemakerFailoverChecks
 
     private static CandidateVerdict Told(ClusterView view, CandidateVerdict verdict) =>
         verdict.Eligible && view.Nodes.First(n => n.Name == verdict.Node) is var node && IsUntold(view, node) && node.Node.LagBytes is null
-            ? verdict with { Reasons = [$"{node.Node.SyncState}: {node.Node.Evidence}", "how much it has to replay is not known"] }
+            ? verdict with { Reasons = [$"{node.Node.SyncState}: {node.Node.Evidence}", "replay lag unknown"] }
             : verdict;
 
     private static bool IsUntold(ClusterView view, NodeObservation node) => node.IsPgcm || view.Primary is { IsPgcm: true };
@@ -73,10 +73,9 @@ internal static class PacemakerFailoverChecks
     private static PreflightCheck? NobodyOfOurs(ClusterView view) =>
         view.Nodes.Any(n => n.IsPgcm) && view.Nodes.All(n => n.Postgres is null)
             ? new("AgentOfOurs", CheckStatus.Failed,
-                $"the agents of {string.Join(", ", view.Nodes.Where(n => n.IsPgcm).Select(n => n.Name))} are pgsql-cluster-manager's, "
-                    + $"and none of PgCluster's answers: nobody tells what Pacemaker has",
-                "replace one: stop pgcm supervise on a node and start pgcluster supervise there; "
-                    + "until then pgcm failover moves the primary",
+                $"the pgsql-cluster-manager agent runs on {string.Join(", ", view.Nodes.Where(n => n.IsPgcm).Select(n => n.Name))}, "
+                    + "and no PgCluster agent responds, so the state of Pacemaker is unknown",
+                "replace pgcm supervise with pgcluster supervise on one node; until then, use pgcm failover",
                 Reason.ForeignAgent)
             : null;
 
@@ -85,31 +84,30 @@ internal static class PacemakerFailoverChecks
         view.Nodes.Where(n => n.IsPgcm).Select(n => new PreflightCheck(
             "AgentOfOurs", CheckStatus.Warning,
             n.Name == primary.Name
-                ? $"the agent of {n.Name}, the primary, is pgsql-cluster-manager's: no checkpoint is made ahead, and its server stays down "
-                    + $"after the move until PGSQL.lock is removed there by hand"
-                : $"the agent of {n.Name} is pgsql-cluster-manager's: what is known of its server is what others see in Pacemaker "
-                    + $"({n.Node.Evidence})",
-            $"start pgcluster supervise on {n.Name} in place of pgcm supervise", Reason.ForeignAgent));
+                ? $"the primary, {n.Name}, runs the pgsql-cluster-manager agent: no CHECKPOINT runs before the pause, and the server "
+                    + "stays stopped after the failover until you remove PGSQL.lock"
+                : $"{n.Name} runs the pgsql-cluster-manager agent, so its state is known only through Pacemaker ({n.Node.Evidence})",
+            $"replace pgcm supervise with pgcluster supervise on {n.Name}", Reason.ForeignAgent));
 
     /// <summary>What only an agent of ours could look at on the primary.</summary>
     private static IEnumerable<PreflightCheck> UnseenOnPrimary(NodeObservation primary, FailoverRequest request)
     {
-        var why = $"nobody sees on {primary.Name}, whose agent is pgsql-cluster-manager's,";
+        var why = $"the pgsql-cluster-manager agent on {primary.Name} does not report";
         yield return new(
-            "Slots", CheckStatus.Warning, $"{why} whether logical slots exist that would be lost",
-            "SELECT * FROM pg_replication_slots there shows them");
+            "Slots", CheckStatus.Warning, $"{why} logical slots, which a failover would lose",
+            $"check pg_replication_slots on {primary.Name}");
         yield return new(
-            "Archiver", CheckStatus.Warning, $"{why} whether WAL waits for archive_command, which the shutdown would wait for",
-            "SELECT * FROM pg_stat_archiver there shows it");
+            "Archiver", CheckStatus.Warning, $"{why} unarchived WAL, which would delay the shutdown",
+            $"check pg_stat_archiver on {primary.Name}");
         yield return request.BlockerPolicy == BlockerPolicy.Abort
             ? new(
-                "PauseBlockers", CheckStatus.Failed, $"{why} whether transactions are open", "choose another -BlockerPolicy than Abort",
+                "PauseBlockers", CheckStatus.Failed, $"{why} open transactions", "use -BlockerPolicy Wait",
                 Reason.ForeignAgent)
             : new(
                 "PauseBlockers", CheckStatus.Warning,
-                $"{why} whether transactions are open{(request.BlockerPolicy == BlockerPolicy.Terminate ? ", and none is terminated" : "")}"
-                    + $": the pause waits for them",
-                "SELECT * FROM pg_stat_activity there shows them");
+                $"{why} open transactions{(request.BlockerPolicy == BlockerPolicy.Terminate ? " and cannot terminate them" : "")}"
+                    + "; the pause waits for them",
+                $"check pg_stat_activity on {primary.Name}");
     }
 
     private static IEnumerable<PreflightCheck> NoPrimary(ClusterView view)
@@ -118,9 +116,9 @@ internal static class PacemakerFailoverChecks
         yield return running.Length > 1
             ? new(
                 "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} both run as a primary",
-                "stop the one that Pacemaker does not have as the primary", Reason.SplitBrain)
+                "stop the server that Pacemaker does not report as the primary", Reason.SplitBrain)
             : new("OnePrimary", CheckStatus.Failed, view.NoPrimaryEvidence,
-                "Pacemaker replaces a primary that is gone by itself: crm_mon -1 and Test-PgCluster say what keeps it from that",
+                "Pacemaker replaces a failed primary automatically; run crm_mon -1 and Test-PgCluster to see why it has not",
                 Reason.NoPrimary);
     }
 
@@ -135,8 +133,8 @@ internal static class PacemakerFailoverChecks
         {
             yield return pacemaker.InMaintenance
                 ? new(
-                    "NotInMaintenance", CheckStatus.Failed, "Pacemaker is in maintenance mode: it would move nothing",
-                    "Resume-PgCluster ends it, or crm_attribute where somebody else began it", Reason.PreflightFailed)
+                    "NotInMaintenance", CheckStatus.Failed, "Pacemaker is in maintenance mode and would not move the primary",
+                    PacemakerCheckup.EndMaintenance, Reason.PreflightFailed)
                 : new("NotInMaintenance", CheckStatus.Passed, "Pacemaker is not in maintenance mode");
             foreach (var check in PacemakerCheckup.Moves(pacemaker))
             {
@@ -146,13 +144,13 @@ internal static class PacemakerFailoverChecks
             foreach (var member in pacemaker.Members.Where(m => m.Name == target && m.Failures.Count > 0))
             {
                 yield return new("NoFailures", CheckStatus.Failed,
-                    $"{member.Name} has failed: "
+                    $"Pacemaker actions failed on {member.Name}: "
                         + string.Join(", ", member.Failures.Select(
                             f => f.Value == int.MaxValue
                                 ? $"{f.Key} until Pacemaker gave up"
                                 : string.Create(CultureInfo.InvariantCulture, $"{f.Key} {f.Value} times")))
                         + $": {member.Evidence}",
-                    $"see why, then crm_resource --cleanup --node {member.Name}", Reason.PreflightFailed);
+                    $"fix the cause, then run crm_resource --cleanup --node {member.Name}", Reason.PreflightFailed);
             }
         }
 
@@ -182,13 +180,13 @@ internal static class PacemakerFailoverChecks
     {
         null => new("PacemakerAnswers", CheckStatus.Failed,
             string.Join("; ", view.Nodes.Select(n => $"{n.Name}: {n.Pacemaker?.Error ?? n.Node.Evidence}")),
-            "bring Pacemaker back first: it is what moves the primary", Reason.PacemakerUnavailable),
+            "restore Pacemaker first; it performs the failover", Reason.PacemakerUnavailable),
         var pacemaker when pacemaker.Primary != primary.Name => new("PacemakerAgrees", CheckStatus.Failed,
-            $"Pacemaker has {pacemaker.Primary ?? "nobody"} as the primary, and {primary.Name} runs as one",
-            "wait until it has looked again, or see crm_mon -1", Reason.PreflightFailed),
+            $"Pacemaker reports {pacemaker.Primary ?? "no node"} as the primary, but {primary.Name} runs as one",
+            "wait for Pacemaker's next monitor action, or check crm_mon -1", Reason.PreflightFailed),
         var pacemaker => new(
             "PacemakerAgrees", CheckStatus.Passed,
-            $"Pacemaker has {primary.Name} as the primary of {pacemaker.Resource} and {pacemaker.Synchronous ?? "nobody"} as its "
+            $"Pacemaker reports {primary.Name} as the primary of {pacemaker.Resource} and {pacemaker.Synchronous ?? "no node"} as the "
                 + $"synchronous standby"),
     };
 }

@@ -37,7 +37,7 @@ internal sealed class PacemakerManager(Func<string, IPacemakerAgent> agentOf) : 
             {
                 { State: NodeState.Running } when pacemaker.Synchronous is not null => null,
                 { State: NodeState.Running } member => $"Pacemaker has no synchronous standby yet ({member.Evidence})",
-                var member => $"Pacemaker does not see it stream yet ({member?.Evidence ?? "it does not have this node"})",
+                var member => $"Pacemaker does not report it as streaming yet ({member?.Evidence ?? "the node is unknown to Pacemaker"})",
             }
             : null;
 
@@ -59,14 +59,14 @@ internal sealed class PacemakerManager(Func<string, IPacemakerAgent> agentOf) : 
     }
 
     public ManagerStep SuspendNodeStep(ClusterScope cluster, string node) => new(
-        "standby", $"have Pacemaker stop the server of {node}",
+        "standby", $"put {node} in Pacemaker standby mode, which stops its server",
         cluster.Config.Pacemaker.CommandTimeout + cluster.Config.Failover.FollowTimeout,
         async (token, primary, ct) =>
         {
             // The primary's agent is asked first: the node's own agent may stop with its server.
             await new PacemakerAgents(agentOf, cluster.Config).AnyAsync(primary, agent => agent.SetStandbyAsync(token, node, ct));
-            await UntilAsync(cluster, p => p.Of(node) is { InStandby: true, SyncState: SyncState.None }, $"standby of {node}", ct);
-            return $"Pacemaker runs nothing on {node}";
+            await UntilAsync(cluster, p => p.Of(node) is { InStandby: true, SyncState: SyncState.None }, $"standby mode of {node}", ct);
+            return $"{node} is in Pacemaker standby mode";
         });
 
     /// <summary>Returns when an agent in the partition with quorum reports the requested state.</summary>

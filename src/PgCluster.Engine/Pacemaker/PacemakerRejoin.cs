@@ -20,7 +20,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         var roles = await node.RolesAsync(cancellationToken);
         if (roles.Primary?.Node.Name != upstream.Name)
         {
-            throw new PgClusterException(Reason.PlanStale, $"Pacemaker has {roles.Primary?.Node.Name ?? "nobody"} as the primary by now")
+            throw new PgClusterException(Reason.PlanStale, $"Pacemaker now reports {roles.Primary?.Node.Name ?? "no node"} as the primary")
             {
                 Target = node.Self.Name
             };
@@ -104,8 +104,8 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         {
             throw new PgClusterException(
                 Reason.PlanStale,
-                $"Pacemaker would not start the server of {node.Self.Name} by now: "
-                    + $"{(seen.InMaintenance ? "it is in maintenance mode" : "the node is in standby")}") { Target = node.Self.Name };
+                $"Pacemaker would no longer start the server of {node.Self.Name}: "
+                    + $"{(seen.InMaintenance ? "it is in maintenance mode" : "the node is in standby mode")}") { Target = node.Self.Name };
         }
     }
 

@@ -31,7 +31,7 @@ internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<Pace
         if (!cib.HasQuorum)
         {
             throw new PgClusterException(
-                Reason.NoQuorum, "Pacemaker reports no quorum on this side: what it says of roles is not to be believed");
+                Reason.NoQuorum, "Pacemaker has no quorum in this partition, so the roles that it reports cannot be trusted");
         }
 
         options ??= new PacemakerConfig();
@@ -41,7 +41,7 @@ internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<Pace
         return primaries.Length <= 1
             ? roles
             : throw new PgClusterException(
-                Reason.SplitBrain, $"{string.Join(" and ", primaries)} are both primaries of {found.Name}, as Pacemaker has it");
+                Reason.SplitBrain, $"Pacemaker reports both {string.Join(" and ", primaries)} as primaries of {found.Name}");
     }
 
     /// <summary>
@@ -82,11 +82,12 @@ internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<Pace
         {
             [{ Group: not null } one] => one,
             [var one] => throw new PgClusterException(
-                Reason.InvalidConfiguration, $"{one.Name} of Pacemaker cannot be promoted: put it into a clone with promotable=true"),
+                Reason.InvalidConfiguration, $"Pacemaker resource {one.Name} cannot be promoted; configure it with promotable=true"),
             [] => throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"Pacemaker runs no resource {resource ?? "of ocf:heartbeat:pgsql"}; of that agent there is {there}"),
-            _ => throw new PgClusterException(Reason.InvalidConfiguration, $"Pacemaker runs more than one PostgreSQL: name one of {there}"),
+                $"Pacemaker has no resource {resource ?? "of type ocf:heartbeat:pgsql"} (pgsql resources: {there})"),
+            _ => throw new PgClusterException(
+                Reason.InvalidConfiguration, $"Pacemaker has more than one PostgreSQL resource; set pacemaker.resource to one of {there}"),
         };
     }
 }

@@ -53,7 +53,7 @@ internal sealed record PacemakerServer
             Failures = failures,
             Evidence = node.IsOnline
                 ? $"{(status.Length > 0 ? status : "no status")}, {(data.Length > 0 ? data : "no data-status")}{why}"
-                : "its node is offline",
+                : "the node is offline",
         };
     }
 

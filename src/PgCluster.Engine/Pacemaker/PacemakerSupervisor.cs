@@ -105,7 +105,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         }
         else
         {
-            PacemakerLog.Roles(_node.Logger, look.Report.Primary ?? "nobody", look.Report.Synchronous ?? "nobody");
+            PacemakerLog.Roles(_node.Logger, look.Report.Primary ?? "no node", look.Report.Synchronous ?? "no node");
         }
     }
 

@@ -99,7 +99,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
         try
         {
             held = await node.Store.AcquireLockAsync(
-                Lock, new LockHolder(node.Self.Name, "what is owed to Pacemaker"), node.Config.Agent.StateTtl, Patience, cancellationToken);
+                Lock, new LockHolder(node.Self.Name, "reverting Pacemaker changes"), node.Config.Agent.StateTtl, Patience,
+                cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.LockHeld)
         {
@@ -138,7 +139,10 @@ internal sealed class PendingCleanups(PacemakerContext node)
     }
 
     private PgClusterException Gone(PendingCleanup cleanup) =>
-        new(Reason.LockLost, $"{cleanup.While}, for which Pacemaker was to be changed, is gone") { Target = node.Self.Name };
+        new(Reason.LockLost, $"the change to Pacemaker was cancelled because the etcd key {cleanup.While} no longer exists")
+        {
+            Target = node.Self.Name,
+        };
 
     /// <summary>Does it or takes it back; a move, which takes a target, is only taken back.</summary>
     private Task SetAsync(PendingCleanup cleanup, bool on, CancellationToken cancellationToken) => cleanup.Kind switch

@@ -28,9 +28,9 @@ internal static class PgcmNodes
         if (seer?.Pacemaker?.Of(node.Name) is not { } member)
         {
             var unseen = seer is null
-                ? "no agent of PgCluster's sees a Pacemaker with quorum"
-                : $"the Pacemaker of {seer.Name} does not have this node";
-            return node with { Node = node.Node with { State = NodeState.Unknown, Evidence = $"pgsql-cluster-manager's agent; {unseen}" } };
+                ? "no PgCluster agent can reach a Pacemaker partition with quorum"
+                : $"Pacemaker on {seer.Name} does not list this node";
+            return node with { Node = node.Node with { State = NodeState.Unknown, Evidence = $"pgsql-cluster-manager agent; {unseen}" } };
         }
 
         // A status in Pacemaker may be one of before the primary changed: where the primary tells who streams from it, that counts.
@@ -49,7 +49,7 @@ internal static class PgcmNodes
                 LagBytes = writer?.Lsn is { } written ? peer?.ReplayLsn?.BytesBehind(written) : null,
                 Upstream = streams ? seer.Pacemaker!.Primary : null,
                 Evidence =
-                    $"pgsql-cluster-manager's agent; as {seer.Name} sees it in Pacemaker: "
+                    $"pgsql-cluster-manager agent; Pacemaker on {seer.Name} reports: "
                         + $"{member.Evidence}{(lost ? $"; it does not stream from {seer.Name}" : "")}",
             },
         };

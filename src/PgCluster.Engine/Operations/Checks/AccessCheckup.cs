@@ -18,47 +18,49 @@ internal static class AccessCheckup
             yield return CertificateRoles.AreApart(config)
                 ? new(
                     "CertificateRoles", CheckStatus.Passed,
-                    $"besides the cluster's hosts {string.Join(", ", config.Tls.Operators)} may change it")
+                    $"only the cluster's hosts and tls.operators ({string.Join(", ", config.Tls.Operators)}) can change the cluster")
                 : new("CertificateRoles", CheckStatus.Warning,
-                    "every certificate of the CA commands the cluster, also that of a load balancer or a monitoring host",
-                    "name the certificates of the people and scripts who administer it in tls.operators, on every host");
+                    "any certificate signed by the CA can change the cluster, including that of a load balancer or monitoring host",
+                    "list the certificate names of operators and their scripts in tls.operators on every host");
         }
 
         var elsewhere = config.Etcd.Endpoints.Where(endpoint => !HostPort.IsLoopback(new Uri(endpoint).IdnHost)).ToList();
         if (elsewhere.Find(endpoint => new Uri(endpoint).Scheme == Uri.UriSchemeHttp) is { } plain)
         {
             yield return new("StoreTls", CheckStatus.Warning,
-                $"{(config.Etcd.User.Length > 0 ? "etcd's password goes" : "the cluster's decisions go")} to {plain} in clear text",
-                "give etcd a certificate, and use https:// in etcd.endpoints with etcd.ca_file");
+                $"{(config.Etcd.User.Length > 0 ? "the etcd password" : "the cluster state")} is sent to {plain} unencrypted",
+                "enable TLS in etcd, use https:// in etcd.endpoints, and set etcd.ca_file");
         }
 
         if (elsewhere.Count > 0 && config.Etcd is { User: "", CertFile: "" })
         {
             yield return new(
-                "StoreLogin", CheckStatus.Warning, "etcd is used without a login, and whoever can write there commands the cluster",
-                "let etcd ask who comes, and set etcd.user and etcd.password_file, or etcd.cert_file and etcd.key_file");
+                "StoreLogin", CheckStatus.Warning,
+                "etcd is used without authentication; any client that can write to it controls the cluster",
+                "enable authentication in etcd, and set etcd.user and etcd.password_file, or etcd.cert_file and etcd.key_file");
         }
 
         if (config.Agent.PgcmClients.Count == 0
             && config.Nodes.FirstOrDefault(n => n.Pgcm is { } pgcm && !HostPort.IsLoopback(pgcm.Host)) is { } node)
         {
             yield return new(
-                "PgcmClients", CheckStatus.Warning, $"whoever reaches {node.Pgcm} can pause the poolers",
-                "name the hosts that run pgcm in agent.pgcm_clients");
+                "PgcmClients", CheckStatus.Warning, $"any host that can reach {node.Pgcm} can pause the poolers",
+                "list the hosts that run pgcm in agent.pgcm_clients");
         }
 
         foreach (var pooler in config.Poolers.Where(p =>
             p is { PasswordFile.Length: > 0, SocketDirectory: "", CaFile: "" } && p.Host != p.Keeper.Host && !HostPort.IsLoopback(p.Host)))
         {
             yield return new(
-                "PoolerLogin", CheckStatus.Warning, $"whoever answers at {pooler.Host} can ask for the password of {pooler.Name}'s console",
+                "PoolerLogin", CheckStatus.Warning,
+                $"the identity of pooler {pooler.Name} is not verified, so an impostor at {pooler.Host} could obtain the console password",
                 "set poolers.socket_directory or poolers.ca_file");
         }
 
         foreach (var file in openFiles)
         {
             yield return new(
-                "PrivateFiles", CheckStatus.Warning, $"the mode of {file} opens it to every user of this machine", $"chmod o= {file}");
+                "PrivateFiles", CheckStatus.Warning, $"{file} is accessible to every user of this machine", $"run chmod o= {file}");
         }
     }
 }

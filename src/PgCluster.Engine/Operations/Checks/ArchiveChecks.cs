@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Operations;
 internal static class ArchiveChecks
 {
     private const string Name = "Archiver";
-    private const string Repair = "repair archive_command: the server log and pg_stat_archiver show its errors";
+    private const string Repair = "fix archive_command; the server log and pg_stat_archiver show its errors";
 
     // A segment that has waited this long is held by a command that hangs, or by an archiver that cannot keep up.
     private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
@@ -33,7 +33,8 @@ internal static class ArchiveChecks
             ({ } problem, true) =>
                 new(Name, CheckStatus.Warning, $"{problem}; {target.Name} will archive them after its promotion", Repair),
             ({ } problem, false) => new(Name, CheckStatus.Failed,
-                $"{problem}; {target.Name} cannot archive them: it lacks that WAL, has archive_mode = off, or has an older agent", Repair),
+                $"{problem}; {target.Name} cannot archive them because it lacks that WAL, has archive_mode = off, or runs agent 0.1.0",
+                Repair),
             _ when target.Postgres is { Archive: null } => NotArchiving(target.Name),
             _ => Passed(server),
         };
@@ -53,7 +54,7 @@ internal static class ArchiveChecks
         foreach (var node in view.Nodes.Where(n => n.Postgres?.Archive?.Gap is not null))
         {
             yield return new("ArchiveGap", CheckStatus.Failed, $"{node.Name}: {node.Postgres!.Archive!.Gap}",
-                "a restore cannot pass that WAL: take a new base backup, then delete that file");
+                "point-in-time recovery cannot cross this gap; take a new base backup, then delete that file");
         }
 
         if (view.Primary is not { Postgres: { } primary } || (primary.Archive is null && primary.ArchiveBacklog == 0))
@@ -84,17 +85,17 @@ internal static class ArchiveChecks
     }
 
     private static PreflightCheck NotArchiving(string standby) => new(Name, CheckStatus.Warning,
-        $"{standby} has archive_mode = off, or an agent too old to report it: the archive may have a gap after a failover to it",
+        $"{standby} has archive_mode = off, or its agent is too old to report it: a failover to it may leave a gap in the archive",
         "set archive_mode and archive_command on every node, and upgrade the agents");
 
     private static PreflightCheck Passed(PostgresStatus? server) => new(Name, CheckStatus.Passed, Waiting(server?.ArchiveBacklog ?? 0));
 
     private static string Waiting(int backlog) =>
-        string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments wait for archive_command");
+        string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments are waiting to be archived");
 
     private static string? Problem(PostgresStatus? server, FailoverConfig options, TimeSpan waitLimit) => server switch
     {
-        { ArchiverFailing: true } => $"{Waiting(server.ArchiveBacklog)}, whose last run failed",
+        { ArchiverFailing: true } => $"{Waiting(server.ArchiveBacklog)}, and the last archive_command failed",
         { ArchiveBacklog: var backlog } when backlog > options.MaxArchiveBacklog =>
             string.Create(CultureInfo.InvariantCulture, $"{Waiting(backlog)}; failover.max_archive_backlog is {options.MaxArchiveBacklog}"),
         { ArchiveWaitSeconds: { } seconds } when seconds > waitLimit.TotalSeconds =>

@@ -22,15 +22,15 @@ internal static class CertificateCheckup
 
     private static PreflightCheck Judge(string host, CertificateExpiry file, TimeSpan left)
     {
-        var evidence = $"{file.Option} of {host} {(left > TimeSpan.Zero ? "ends" : "ended")} at {file.At:u}";
+        var evidence = $"{file.Option} of {host} {(left > TimeSpan.Zero ? "expires" : "expired")} at {file.At:u}";
         var remedy = file.Option.EndsWith("ca_file", StringComparison.Ordinal)
-            ? "add a new CA to that file on every host, then give each a certificate of it"
-            : "renew it (New-PgClusterCertificate -Force) and replace the files; PgCluster needs no restart";
+            ? "add a new CA to that file on every host, then issue each host a certificate from the new CA"
+            : "renew the certificate (New-PgClusterCertificate -Force) and replace the files; no restart is needed";
         return file.Problem.Length > 0
             ? new(
                 Name, CheckStatus.Failed, $"{file.Option} of {host} cannot be used: {file.Problem}",
-                "put back files that belong together, readable by the daemon's user: it cannot start with these")
-            : left > Soon ? new(Name, CheckStatus.Passed, evidence + ", the first of those that were seen")
+                "install a matching certificate and key that the daemon's user can read; the daemon cannot start with these files")
+            : left > Soon ? new(Name, CheckStatus.Passed, evidence + " (the earliest of the certificates checked)")
             : new(Name, left > Urgent ? CheckStatus.Warning : CheckStatus.Failed, evidence, remedy);
     }
 }

@@ -46,12 +46,12 @@ internal static class Checkup
     private static IEnumerable<PreflightCheck> Store(StoreHealth store)
     {
         var healthy = store.Endpoints.Count(e => e.Healthy);
-        var seen = string.Create(CultureInfo.InvariantCulture, $"{healthy} of {store.Endpoints.Count} endpoints answer and know a leader");
+        var seen = string.Create(CultureInfo.InvariantCulture, $"{healthy} of {store.Endpoints.Count} endpoints are healthy");
         yield return store.HasQuorum
-            ? new("StoreQuorum", CheckStatus.Passed, $"a linearizable read is answered; {seen}")
+            ? new("StoreQuorum", CheckStatus.Passed, $"etcd has a quorum; {seen}")
             : new(
-                "StoreQuorum", CheckStatus.Failed, $"a linearizable read fails; {seen}",
-                "bring etcd's majority back first: without it nothing may change", Reason.NoQuorum);
+                "StoreQuorum", CheckStatus.Failed, $"etcd has no quorum; {seen}",
+                "restore the etcd quorum first; the cluster cannot be changed without it", Reason.NoQuorum);
         if (CommonChecks.StoreFull(store) is { } full)
         {
             yield return full;
@@ -61,8 +61,8 @@ internal static class Checkup
         {
             yield return new("StoreSpace", CheckStatus.Warning, string.Create(
                 CultureInfo.InvariantCulture,
-                $"{endpoint.Endpoint} has {endpoint.Size >> 20} MiB of the {endpoint.Quota >> 20} MiB that it may have"),
-                "run etcd with --auto-compaction-retention, and defragment it: when it is full it takes no more writes", Reason.StoreFull);
+                $"etcd at {endpoint.Endpoint} uses {endpoint.Size >> 20} MiB of its {endpoint.Quota >> 20} MiB quota"),
+                "run etcd with --auto-compaction-retention and defragment it; a full etcd refuses writes", Reason.StoreFull);
         }
 
         foreach (var endpoint in store.Endpoints.Where(e => e is { IsFull: false, Quota: 0, Size: <= DefaultQuota }
@@ -70,8 +70,8 @@ internal static class Checkup
         {
             yield return new("StoreSpace", CheckStatus.Warning,
                 string.Create(CultureInfo.InvariantCulture,
-                    $"{endpoint.Endpoint} has {endpoint.Size >> 20} MiB; its quota is unknown, and 2048 MiB by default"),
-                "unless --quota-backend-bytes is higher, compact and defragment etcd: at its quota it refuses all writes",
+                    $"etcd at {endpoint.Endpoint} uses {endpoint.Size >> 20} MiB; its quota is unknown (2048 MiB by default)"),
+                "compact and defragment etcd unless --quota-backend-bytes is higher; a full etcd refuses writes",
                 Reason.StoreFull);
         }
 
@@ -79,14 +79,14 @@ internal static class Checkup
         {
             yield return new(
                 "StoreEndpoint", CheckStatus.Warning, $"{endpoint.Endpoint}: {endpoint.Detail}",
-                "bring this member back: the next loss may cost the quorum", Reason.StoreUnavailable);
+                "restore this etcd member; another failure may lose the quorum", Reason.StoreUnavailable);
         }
 
         foreach (var endpoint in store.Endpoints.Where(e => e is { Healthy: true, IsLearner: true }))
         {
             yield return new("StoreEndpoint", CheckStatus.Warning,
-                $"{endpoint.Endpoint} is a learner: it does not count for etcd's majority, and serves nobody",
-                "etcdctl member promote, when it has caught up", Reason.StoreUnavailable);
+                $"etcd member {endpoint.Endpoint} is a learner: it does not count toward the quorum and does not serve clients",
+                "run etcdctl member promote when it has caught up", Reason.StoreUnavailable);
         }
     }
 
@@ -96,30 +96,31 @@ internal static class Checkup
         if (silent.Length == 0)
         {
             yield return new(
-                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {view.Nodes.Count} agents answer"));
+                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {view.Nodes.Count} agents respond"));
         }
 
         foreach (var (node, address) in view.Nodes.Select(n => (n.Node, n.Address))
             .Where(n => n.Address is not null && n.Address != new PrimaryAddress(n.Node.Host, n.Node.Port).ToHostAndPort()))
         {
             yield return new("NodeAddress", CheckStatus.Warning,
-                $"the agent of {node.Name} has its server at {address}, the configuration here at "
+                $"the agent of {node.Name} reports its server at {address}, but the local configuration has "
                     + $"{new PrimaryAddress(node.Host, node.Port).ToHostAndPort()}",
-                "use one configuration everywhere: clients are led to what the agent says", Reason.InvalidConfiguration);
+                "use the same configuration everywhere; clients are sent to the address that the agent reports",
+                Reason.InvalidConfiguration);
         }
 
         foreach (var node in view.Nodes.Where(n => n.IsPgcm))
         {
             yield return new(
-                "AgentOfOurs", CheckStatus.Warning, $"the agent of {node.Name} is pgsql-cluster-manager's: {node.Node.Evidence}",
-                $"start pgcluster supervise on {node.Name} in place of pgcm supervise", Reason.ForeignAgent);
+                "AgentOfOurs", CheckStatus.Warning, $"{node.Name} runs the pgsql-cluster-manager agent: {node.Node.Evidence}",
+                $"replace pgcm supervise with pgcluster supervise on {node.Name}", Reason.ForeignAgent);
         }
 
         foreach (var node in silent)
         {
             yield return new(
-                "AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not answer: {node.Node.Evidence}",
-                $"start pgcluster supervise on {node.Name}, or bring the host back", Reason.AgentUnreachable);
+                "AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not respond: {node.Node.Evidence}",
+                $"check that {node.Name} is up, and start pgcluster supervise on it", Reason.AgentUnreachable);
         }
     }
 
@@ -133,10 +134,11 @@ internal static class Checkup
                 "OnePrimary", CheckStatus.Passed,
                 string.Create(CultureInfo.InvariantCulture, $"{only} runs as the primary on timeline {view.Primary!.Node.Timeline}")),
             [] => new("OnePrimary", CheckStatus.Failed, view.NoPrimaryEvidence,
-                $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted, and Get-PgClusterHistory for what happened",
+                $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted, and Get-PgClusterHistory for recent events",
                 Reason.NoPrimary),
             _ => new(
-                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} run as primaries", "stop the one that does not lead",
+                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} run as primaries",
+                "stop PostgreSQL on the node that is not the leader",
                 Reason.SplitBrain),
         };
         if (!view.Store.HasQuorum)
@@ -146,11 +148,11 @@ internal static class Checkup
 
         var published = view.PublishedNode?.Name;
         yield return published is not null && published == view.Primary?.Name
-            ? new("PublishedPrimary", CheckStatus.Passed, $"etcd names {published}, {view.PublishedPrimary!.Value}")
+            ? new("PublishedPrimary", CheckStatus.Passed, $"etcd lists {published} ({view.PublishedPrimary!.Value}) as the primary")
             : new("PublishedPrimary", CheckStatus.Failed,
-                $"etcd names {published ?? view.PublishedPrimary?.Value ?? "nobody"} while "
-                    + $"{(running.Length == 0 ? "nobody" : string.Join(" and ", running))} runs as the primary",
-                "clients are led there: see the log of that node's agent");
+                $"etcd lists {published ?? view.PublishedPrimary?.Value ?? "no node"} as the primary, but "
+                    + $"{(running.Length == 0 ? "no node" : string.Join(" and ", running))} runs as the primary",
+                "check the agent logs of these nodes; clients are sent to the address in etcd");
         if (!facts.Config.Manager.Has(ManagerCapability.Elections) || !facts.StoreWasRead)
         {
             yield break;
@@ -159,24 +161,24 @@ internal static class Checkup
         yield return facts.Leader switch
         {
             null => new(
-                "OneLeader", CheckStatus.Failed, "nobody holds the leadership", "see Invoke-PgElection -WhatIf for who could take it",
+                "OneLeader", CheckStatus.Failed, "no node holds the leader lease", "run Invoke-PgElection -WhatIf to see the candidates",
                 Reason.NoPrimary),
-            var leader when leader.Node == view.Primary?.Name => new("OneLeader", CheckStatus.Passed, $"{leader.Node} leads"),
+            var leader when leader.Node == view.Primary?.Name => new("OneLeader", CheckStatus.Passed, $"{leader.Node} is the leader"),
             var leader => new(
-                "OneLeader", CheckStatus.Failed, $"{leader.Node} leads while {view.Primary?.Name ?? "nobody"} runs as the primary",
-                $"see the log of the agent of {leader.Node}"),
+                "OneLeader", CheckStatus.Failed, $"{leader.Node} is the leader, but {view.Primary?.Name ?? "no node"} runs as the primary",
+                $"check the agent log on {leader.Node}"),
         };
         if (facts.LastLeader is { Unguarded: true } last && last.Node == facts.Leader?.Node)
         {
             yield return new(
-                "LeaderGuarded", CheckStatus.Warning, $"nothing stops the server of {last.Node} when its lease ends",
-                "normal while nobody is to be replaced; else start its agent again");
+                "LeaderGuarded", CheckStatus.Warning, $"no watchdog stops PostgreSQL on {last.Node} when its leader lease expires",
+                "this is expected while automatic failover is disabled; otherwise restart the agent");
         }
         else if (facts.Leader is { } leader)
         {
             yield return new(
                 "LeaderGuarded", CheckStatus.Passed,
-                $"the server of {leader.Node} is stopped in time when its lease cannot be renewed, as its agent says");
+                $"the agent of {leader.Node} reports that PostgreSQL is stopped in time if the leader lease cannot be renewed");
         }
     }
 
@@ -205,13 +207,15 @@ internal static class Checkup
                     string.Create(
                         CultureInfo.InvariantCulture,
                         $"{node.Name} streams on timeline {status.Timeline}, the primary writes timeline {primary.Node.Timeline}"),
-                    "it replicates from another node: its agent repairs it, or see its log", Reason.PostgresUnavailable),
+                    "the standby replicates from another node; if its agent does not repoint it, check the agent log",
+                    Reason.PostgresUnavailable),
                 (NodeState.Running, NodeRole.Primary) => new(
-                    "StandbyStreams", CheckStatus.Failed, $"{node.Name} is no standby: {status.Evidence}", "stop it, unless it leads",
+                    "StandbyStreams", CheckStatus.Failed, $"{node.Name} is not a standby: {status.Evidence}",
+                    "stop PostgreSQL on this node unless it is the leader",
                     Reason.SplitBrain),
                 _ => new(
                     "StandbyStreams", CheckStatus.Failed, $"{node.Name} is {status.State}: {status.Evidence}",
-                    "its agent repairs it; if it does not within a minute, see the agent's log and the server's",
+                    "the agent repairs this automatically; if that takes more than a minute, check the agent log and the server log",
                     Reason.PostgresUnavailable),
             };
         }
@@ -227,17 +231,18 @@ internal static class Checkup
         }
     }
 
-    /// <summary>PostgreSQL pauses replay by itself only where it may not go on.</summary>
+    /// <summary>PostgreSQL pauses replay automatically only when a hot standby setting is lower than on the primary.</summary>
     private static PreflightCheck Paused(string name, PostgresStatus standby, PostgresStatus? primary)
     {
         var shortages = primary is null ? [] : StandbyLimits.Compare(standby.HotStandbyLimits, primary.HotStandbyLimits);
         return shortages.Count > 0
-            ? new("StandbyStreams", CheckStatus.Failed, $"{name} receives but does not replay: it has {string.Join("; ", shortages)}",
-                $"Restart-PgClusterNode {name}: its agent raises the setting before the server starts as a standby",
+            ? new(
+                "StandbyStreams", CheckStatus.Failed, $"{name} receives WAL but does not replay it: it has {string.Join("; ", shortages)}",
+                $"run Restart-PgClusterNode {name}; the agent raises the setting before it starts the standby",
                 Reason.PostgresUnavailable)
             : new(
-                "StandbyStreams", CheckStatus.Warning, $"{name} receives but does not replay: somebody has paused it",
-                "SELECT pg_wal_replay_resume() there: nobody can fail over to it meanwhile");
+                "StandbyStreams", CheckStatus.Warning, $"{name} receives WAL but does not replay it: replay was paused manually",
+                $"run SELECT pg_wal_replay_resume() on {name}; until then it is not a failover candidate");
     }
 
     private static IEnumerable<PreflightCheck> Agreement(CheckupFacts facts)
@@ -245,7 +250,8 @@ internal static class Checkup
         if (facts.Consensus is not { } consensus)
         {
             yield return new(
-                "Consensus", CheckStatus.Failed, "what the observers agree on cannot be read", "bring etcd back", Reason.StoreUnavailable);
+                "Consensus", CheckStatus.Failed, "the votes of the health observers cannot be read", "restore access to etcd",
+                Reason.StoreUnavailable);
             yield break;
         }
 
@@ -254,10 +260,10 @@ internal static class Checkup
             yield return new("Consensus", CheckStatus.Failed,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{consensus.Present.Count} of {consensus.Voters.Count} observers speak, {consensus.Needed} are needed"),
+                    $"{consensus.Present.Count} of {consensus.Voters.Count} health observers report, but {consensus.Needed} are needed"),
                 facts.View.Store.Endpoints.Any(e => e.IsFull)
-                    ? "make room in etcd first: the observers cannot write"
-                    : "start the agents, or see Get-PgQuorum for who is missing",
+                    ? "free space in etcd first; the observers cannot write their votes"
+                    : "start the missing agents; Get-PgQuorum lists them",
                 Reason.NoQuorum);
         }
 
@@ -265,7 +271,7 @@ internal static class Checkup
         foreach (var verdict in sick)
         {
             yield return new(
-                "Consensus", CheckStatus.Failed, verdict.ToString(), $"see Get-PgNodeHealth {verdict.Node}", Reason.PostgresUnavailable);
+                "Consensus", CheckStatus.Failed, verdict.ToString(), $"run Get-PgNodeHealth {verdict.Node}", Reason.PostgresUnavailable);
         }
 
         if (consensus.HasQuorum && sick.Length == 0)
@@ -273,7 +279,7 @@ internal static class Checkup
             yield return new("Consensus", CheckStatus.Passed,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{consensus.Present.Count} of {consensus.Voters.Count} observers speak and call every node healthy"));
+                    $"{consensus.Present.Count} of {consensus.Voters.Count} health observers report, and every node is healthy"));
         }
     }
 
@@ -287,7 +293,7 @@ internal static class Checkup
                     CultureInfo.InvariantCulture,
                     $"the clock of {node} is at least {offset.Duration().TotalSeconds:0.0} s "
                         + $"{(offset > TimeSpan.Zero ? "ahead of" : "behind")} this machine's"),
-                "let both use the same time servers: histories and logs are read side by side");
+                "use the same time servers on both machines, so that logs and history can be compared");
         }
 
         if (off.Length == 0 && facts.ClockOffsets.Count > 0)
@@ -295,7 +301,7 @@ internal static class Checkup
             yield return new("Clock", CheckStatus.Passed,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"the clocks of {facts.ClockOffsets.Count} agents agree with this machine's to {ClockLimit.TotalSeconds:0} s"));
+                    $"the clocks of {facts.ClockOffsets.Count} agents are within {ClockLimit.TotalSeconds:0} s of this machine's"));
         }
     }
 
@@ -307,7 +313,7 @@ internal static class Checkup
                 ? new(
                     "NotSuspended", CheckStatus.Warning,
                     $"{suspension.Owner} has suspended automatic failover until {suspension.Until.ToUniversalTime():u}: {suspension.Why}",
-                    "Resume-PgCluster ends it")
+                    "run Resume-PgCluster to leave maintenance mode")
                 : new("NotSuspended", CheckStatus.Passed, "automatic failover is not suspended");
         }
 
@@ -315,7 +321,7 @@ internal static class Checkup
         {
             yield return new(
                 "NodeInService", CheckStatus.Warning, $"{node.Name} is {node.Node.Suspended}",
-                $"Resume-PgClusterNode {node.Name} puts it back");
+                $"run Resume-PgClusterNode {node.Name} to return it to service");
         }
     }
 
@@ -326,8 +332,9 @@ internal static class Checkup
         if (unknown.Length > 0)
         {
             yield return new(
-                "ServerSettings", CheckStatus.Warning, $"the settings of {string.Join(", ", unknown)} cannot be read from here by SQL",
-                "let the role of [postgres] log in from here, or run this on a node", Reason.PostgresUnavailable);
+                "ServerSettings", CheckStatus.Warning,
+                $"the PostgreSQL settings of {string.Join(", ", unknown)} cannot be read from this machine",
+                "allow postgres.user to log in from this machine, or run the check on a node", Reason.PostgresUnavailable);
         }
 
         var asked = answering.Where(n => facts.Settings.ContainsKey(n.Name))
@@ -335,17 +342,17 @@ internal static class Checkup
         var cannot = asked.Where(n => !n.Settings.CanBeRewound).Select(n => n.Name).ToArray();
         if (asked.Length > 0 && asked.All(n => n.Settings.RecoveryTargets.Count == 0))
         {
-            yield return new("RecoveryTarget", CheckStatus.Passed, "no server has a recovery target of an earlier restore");
+            yield return new("RecoveryTarget", CheckStatus.Passed, "no server has a recovery target left over from a restore");
         }
 
         if (asked.Length > 0)
         {
             yield return cannot.Length == 0
-                ? new("CanBeRewound", CheckStatus.Passed, "wal_log_hints or data checksums are on: pg_rewind can bring an old primary back")
+                ? new("CanBeRewound", CheckStatus.Passed, "wal_log_hints or data checksums are on, so pg_rewind can rejoin an old primary")
                 : new(
                     "CanBeRewound", CheckStatus.Warning,
-                    $"wal_log_hints and data checksums are both off on {string.Join(", ", cannot)}: pg_rewind cannot bring it back, "
-                        + $"it is cloned anew",
+                    $"wal_log_hints and data checksums are both off on {string.Join(", ", cannot)}: pg_rewind cannot run, "
+                        + "so a diverged node needs a new base backup",
                     "set wal_log_hints = on and restart");
         }
 
@@ -353,8 +360,8 @@ internal static class Checkup
         {
             yield return new(
                 "FullPageWrites", CheckStatus.Warning,
-                $"full_page_writes is off on {string.Join(", ", torn)}: while such a server is the primary no node is rewound, "
-                    + $"each is copied anew",
+                $"full_page_writes is off on {string.Join(", ", torn)}: while such a server is the primary, pg_rewind cannot run "
+                    + "and a diverged node needs a new base backup",
                 "set full_page_writes = on and reload");
         }
 
@@ -362,9 +369,9 @@ internal static class Checkup
             .ToLookup(n => string.Join(", ", n.Settings.MissingRights), n => n.Name))
         {
             yield return new("AgentRights", CheckStatus.Failed,
-                $"role {facts.Config.Postgres.User} is no superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
-                    + $"a failover, or the return of a node after it, fails",
-                "grant it on the primary; docs/how-to/configure.md has the statements, under PostgreSQL", Reason.AccessDenied);
+                $"SQL role {facts.Config.Postgres.User} is not a superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
+                    + "a failover, or the rejoin of a node after it, would fail",
+                "grant the privileges on the primary; docs/how-to/configure.md has the GRANT statements", Reason.AccessDenied);
         }
 
         foreach (var (name, role, settings) in asked.Where(n => n.Settings.RecoveryTargets.Count > 0))
@@ -372,12 +379,12 @@ internal static class Checkup
             var left = string.Join(", ", settings.RecoveryTargets);
             yield return role == NodeRole.Standby
                 ? new("RecoveryTarget", CheckStatus.Failed,
-                    $"{name} is a standby and has {left}: it stops replaying there, or promotes itself",
-                    $"Restart-PgClusterNode {name}: its agent empties these settings before it starts a standby",
+                    $"standby {name} has {left}: it will stop replay or promote itself at that target",
+                    $"run Restart-PgClusterNode {name}; the agent clears these settings before it starts a standby",
                     Reason.InvalidConfiguration)
                 : new("RecoveryTarget", CheckStatus.Warning,
-                    $"{name} has {left}, left over from a restore: as a standby it would stop replaying there, or promote itself",
-                    "take it out of that file; an agent of this version empties it when the node becomes a standby");
+                    $"{name} has {left}, left over from a restore: as a standby it would stop replay or promote itself at that target",
+                    "remove the setting from that file; the agent also clears it when the node becomes a standby");
         }
 
         var fixedInPlace = facts.View.Nodes.Where(n => n.Postgres?.CopyObstacle is not null)
@@ -385,13 +392,14 @@ internal static class Checkup
         foreach (var obstacle in fixedInPlace)
         {
             yield return new(
-                "CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {string.Join(", ", obstacle)}: {obstacle.Key}",
-                "a node that can neither replicate nor be rewound waits for a person until that is done");
+                "CanBeCopied", CheckStatus.Warning,
+                $"{string.Join(", ", obstacle)} cannot be reinitialized from a base backup: {obstacle.Key}",
+                "fix that first; until then, a node that cannot replicate or be rewound needs an operator");
         }
 
         if (answering.Length > 0 && fixedInPlace.Count == 0)
         {
-            yield return new("CanBeCopied", CheckStatus.Passed, "nothing keeps a node from being copied anew where that is needed");
+            yield return new("CanBeCopied", CheckStatus.Passed, "every node can be reinitialized from a base backup");
         }
 
         var slow = asked.Where(n => n.Role == NodeRole.Standby && n.Settings.RetrieveRetry > RetrieveRetryLimit).ToArray();
@@ -400,22 +408,22 @@ internal static class Checkup
             yield return new("RetrieveRetry", CheckStatus.Warning,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{name} waits {settings.RetrieveRetry.TotalSeconds:0.###} s before it looks for its primary again "
+                    $"{name} waits {settings.RetrieveRetry.TotalSeconds:0.###} s before it reconnects to the primary "
                         + $"(wal_retrieve_retry_interval)"),
-                "set it to 1s or less: commits wait for a synchronous standby that does not stream yet");
+                "set wal_retrieve_retry_interval to 1s or less; commits wait until a synchronous standby has reconnected");
         }
 
         if (slow.Length == 0 && asked.Any(n => n.Role == NodeRole.Standby))
         {
-            yield return new("RetrieveRetry", CheckStatus.Passed, "standbys look for their primary again within 1 s");
+            yield return new("RetrieveRetry", CheckStatus.Passed, "standbys reconnect to the primary within 1 s");
         }
 
         foreach (var (name, _, _) in asked.Where(n => n.Role == NodeRole.Standby && n.Settings.StandbyDelay is null))
         {
             yield return new("StandbyDelay", CheckStatus.Warning,
-                $"a query on {name} may keep it from replaying for ever (max_standby_streaming_delay = -1)",
-                "set a limit: a planned failover to it is given up meanwhile, and after a crash it has the more to replay before "
-                    + "clients can go on");
+                $"a query on {name} can block WAL replay indefinitely (max_standby_streaming_delay = -1)",
+                "set max_standby_streaming_delay to a limit; blocked replay makes a planned failover to this standby roll back, "
+                    + "and an automatic failover take longer");
         }
     }
 }

@@ -22,8 +22,8 @@ internal static class DataLossBound
         if (policy.Count == 0 && config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection)
         {
             return new(Name, CheckStatus.Warning,
-                $"none by automatic failover, but commits are on {primary.Name} only, so no standby would replace it",
-                "bring a standby back");
+                $"none in an automatic failover, but commits exist only on {primary.Name}, so no standby would be promoted",
+                "restore a standby");
         }
 
         var limit = config.HoldsElections
@@ -32,7 +32,7 @@ internal static class DataLossBound
             : "unbounded";
         if (policy.Count == 0)
         {
-            return new(Name, CheckStatus.Warning, $"{limit}: commits wait for no standby",
+            return new(Name, CheckStatus.Warning, $"{limit}: replication is asynchronous",
                 "set synchronous.mode to availability or protection, or set synchronous_standby_names");
         }
 

@@ -32,7 +32,8 @@ internal static class DurabilityCheckup
         if (unknown.Length > 0)
         {
             yield return new(Name, CheckStatus.Warning, $"synchronous_commit and fsync were not checked on {string.Join(", ", unknown)}",
-                "upgrade the agent; if its role or database sets synchronous_commit, reset that or let the role read pg_file_settings");
+                "upgrade the agent; if synchronous_commit is set for its SQL role or database, reset it or let the role read "
+                    + "pg_file_settings");
         }
         else if (nodes.Length > 0 && gaps.Count == 0)
         {

@@ -23,7 +23,7 @@ internal static class DurabilityRule
     {
         var primary = view.Primary
             ?? throw new PgClusterException(
-                Reason.NoPrimary, "no node runs as the only primary, so nothing can be said about the loss of one");
+                Reason.NoPrimary, "durability cannot be tested because the cluster does not have exactly one primary");
         return [.. view.Nodes
             .GroupBy(
                 n => scope == DurabilityScope.Node || n.Node.FailureDomain.Length == 0 ? n.Name : n.Node.FailureDomain,
@@ -63,9 +63,10 @@ internal static class DurabilityRule
                 Survives = true,
                 Primary = primary.Name,
                 Evidence = $"{primary.Name} stays the primary and has every commit" + (verdict.CommitsGoOn ? "" : string.Create(
-                    CultureInfo.InvariantCulture, $"; commits wait, {verdict.Votes.Count} of the {w} standbys they wait for are left")),
+                    CultureInfo.InvariantCulture,
+                    $"; commits block because only {verdict.Votes.Count} of {w} synchronous standbys remain")),
                 Advice = verdict.CommitsGoOn || config.Synchronous.Mode == SynchronousMode.Availability ? ""
-                    : $"let commits wait for fewer standbys, or have more of them outside {name}",
+                    : $"require fewer synchronous standbys, or add standbys outside {name}",
             };
         }
 
@@ -87,16 +88,17 @@ internal static class DurabilityRule
             {
                 var commit = holders.Count == 0
                     ? "a commit that no standby has yet"
-                    : $"a commit that {string.Join(" and ", holders)} acknowledged and nobody else has";
+                    : $"a commit that only {string.Join(" and ", holders)} acknowledged";
                 return verdict with
                 {
                     Survives = false,
                     CommitsGoOn = false,
                     Evidence = election.Winner is { } without
                         ? $"{commit} is lost: {without} becomes the primary without it"
-                        : left.Length == 0 ? $"{commit}: no standby is left that could take over"
-                        : !election.Candidates.Any(c => left.Contains(c.Node)) ? $"{commit}: no node may take over ({election.Evidence})"
-                        : $"{commit}: no node may take over ("
+                        : left.Length == 0 ? $"after {commit}, no standby is left to promote"
+                        : !election.Candidates.Any(c => left.Contains(c.Node))
+                            ? $"after {commit}, no node can be promoted ({election.Evidence})"
+                        : $"after {commit}, no node can be promoted ("
                             + string.Join("; ", election.Candidates.Where(c => left.Contains(c.Node))
                                 .Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"))
                             + ")",
@@ -113,8 +115,8 @@ internal static class DurabilityRule
             Primary = winners.Count == 1 ? winners.Single() : null,
             Evidence = string.Create(
                 CultureInfo.InvariantCulture,
-                $"a commit is on {w} of {string.Join(", ", newest)}; {verdict.Votes.Count} of them are left to vote and {verdict.R} are "
-                    + $"needed: wherever it lies, {string.Join(" or ", winners.Order(StringComparer.Ordinal))} has it and takes over"),
+                $"each commit is on {w} of {string.Join(", ", newest)}; {verdict.Votes.Count} of them remain to vote and {verdict.R} are "
+                    + $"needed, so {string.Join(" or ", winners.Order(StringComparer.Ordinal))} is promoted with every commit"),
         };
     }
 
@@ -151,7 +153,7 @@ internal static class DurabilityRule
                     Lsn = holders.Contains(n.Name, StringComparer.OrdinalIgnoreCase) ? With : Without
                 }
                 : null,
-            "it is lost too, or its agent does not answer",
+            "it has failed too, or its agent does not respond",
             n.Node.NoFailover ? "is marked no_failover" : n.Node.Suspended is { } suspended ? $"is {suspended}" : null))],
         new LastLeader(primary.Name, primary.Node.Timeline, "", With),
         policies.Length == 0 ? view.Synchronous : Enumerable.Reverse(policies).Aggregate(
@@ -168,20 +170,20 @@ internal static class DurabilityRule
         {
             return config.Synchronous.Mode switch
             {
-                SynchronousMode.Manual => "set synchronous.mode to availability or protection, or synchronous_standby_names by hand",
+                SynchronousMode.Manual => "set synchronous.mode to availability or protection, or set synchronous_standby_names manually",
                 SynchronousMode.Performance => "set synchronous.mode to availability or protection",
-                _ => "bring a standby back: there is none that commits could wait for",
+                _ => "restore a standby; none is available as a synchronous standby",
             };
         }
 
         if (left.Length == 0)
         {
-            return standbys.All(lost.Contains) ? $"put a standby outside {name}" : "bring the standbys back that are down";
+            return standbys.All(lost.Contains) ? $"add a standby outside {name}" : "start the standbys that are down";
         }
 
         return lost.Count > 1 && verdict.Votes.Count < verdict.R
-            ? $"let commits wait for standbys outside {name} (synchronous.mode other than manual prefers those), "
-                + $"or for more of them (synchronous.standbys)"
-            : "look at the nodes that are left: what the evidence says of them is in the way";
+            ? $"use synchronous standbys outside {name} (every synchronous.mode except manual prefers them), "
+                + "or raise synchronous.standbys"
+            : "fix the problems that the evidence lists for the remaining nodes";
     }
 }

@@ -12,7 +12,7 @@ internal static class InspectionChecks
     private const string Files = "ConfigurationFiles";
     private const string Connection = "ReplicationConnection";
     private const string Space = "DiskSpace";
-    private const string AskAgain = "upgrade the agent if it is of an earlier version; otherwise see its log";
+    private const string AskAgain = "upgrade the agent if it is version 0.1.0; otherwise check the agent log";
     private const int MinimumFreePercent = 5;
 
     /// <summary>The checks of Test-PgCluster.</summary>
@@ -52,10 +52,10 @@ internal static class InspectionChecks
         (node.Postgres?.PendingSettings ?? [])
             .Where(setting => setting.Name == PendingSetting.Program)
             .Select(program => new PreflightCheck("PendingRestart", CheckStatus.Warning,
-                $"{node.Name} still runs PostgreSQL {program.Value}, whose program was replaced on disk by "
+                $"{node.Name} still runs PostgreSQL {program.Value}, but the executable on disk is now "
                     + $"{program.NewValue ?? "an unknown version"}",
                 view.Manager.Has(ManagerCapability.ServerControl)
-                    ? "Restart-PgClusterNode -PendingRestart"
+                    ? "run Restart-PgClusterNode -PendingRestart"
                     : "restart the server through its cluster manager"));
 
     private static List<PreflightCheck> Connections(ClusterView view, IEnumerable<NodeObservation> nodes, string? target)
@@ -93,7 +93,7 @@ internal static class InspectionChecks
         foreach (var error in inspection.ConfigurationErrors)
         {
             yield return new(Files, CheckStatus.Failed, $"{node}: {error}",
-                "correct the file and reload: until then the server cannot start, and it may ignore the reloads that a failover needs",
+                "correct the file and reload; until then the server cannot start, and it may ignore the reloads that a failover needs",
                 Reason.InvalidConfiguration);
         }
 
@@ -111,8 +111,8 @@ internal static class InspectionChecks
             ? new PreflightCheck(Connection, CheckStatus.Failed, $"{node} could not stream from {trial.Node}: {trial.Error}",
                 $"check pg_hba.conf and the certificate of {trial.Node}, and the password file and CA of {node}",
                 Reason.InvalidConfiguration)
-            : new(Connection, CheckStatus.Warning, $"the connection from {node} to {trial.Node} was not tried: {trial.Error}",
-                $"try it on {node} as the server's user: psql 'host=… user=… replication=true' -c IDENTIFY_SYSTEM"));
+            : new(Connection, CheckStatus.Warning, $"the connection from {node} to {trial.Node} was not tested: {trial.Error}",
+                $"test it on {node} as the server's user: psql 'host=… user=… replication=true' -c IDENTIFY_SYSTEM"));
 
     private static IEnumerable<PreflightCheck> SpaceOf(string node, NodeInspection inspection) => inspection.FileSystems
         .Where(f => f.Size == 0 || f.Available < f.Size / 100 * MinimumFreePercent)
@@ -122,6 +122,6 @@ internal static class InspectionChecks
             : string.Create(
                 CultureInfo.InvariantCulture,
                 $"{node}: the file system of {f.Directory} has {f.Available >> 20} of {f.Size >> 20} MiB free"),
-            "free some space, and look for inactive replication slots or a failing archive_command: "
+            "free some space, and check for inactive replication slots or a failing archive_command; "
                 + "PostgreSQL stops when it cannot write WAL"));
 }

@@ -13,8 +13,7 @@ internal sealed record LagLimit(long? Bytes, TimeSpan? Time)
 
     /// <summary>What is accepted, in words.</summary>
     public static string Expected =>
-        "a size such as 16MB (B, kB, MB, GB, TB as PostgreSQL means them, 1024 to the next; no unit for bytes) or a duration such "
-            + "as 5s or 500ms";
+        "a size such as 16MB (B, kB, MB, GB or TB, in multiples of 1024; a plain number is bytes) or a duration such as 5s or 500ms";
 
     /// <summary>Reads a limit; null when the text is none.</summary>
     /// <param name="text">For example 16MB, 1048576, 5s.</param>

@@ -19,7 +19,7 @@ internal static class NextStartChecks
         var hosts = Hosts(nodes);
         return
         [
-            .. Judge(CanStart, nodes, StartOf, names => $"the agents of {names} can start their servers with the files that are in use"),
+            .. Judge(CanStart, nodes, StartOf, names => $"the agents of {names} can start their servers with the current configuration"),
             .. Judge(AtBoot, hosts, (node, units) => BootOf(node, units, armed), names => $"the agent's unit is enabled on {names}"),
             .. Judge(
                 OneStarter, hosts, (node, units) => StartersOf(node, units, armed),
@@ -34,12 +34,12 @@ internal static class NextStartChecks
     /// <summary>Only what is known to keep the server down: for an operation that is about to stop it.</summary>
     public static IEnumerable<PreflightCheck> Obstacles(string node, NextStart? start) => (start?.Obstacles ?? []).Select(obstacle =>
         new PreflightCheck(CanStart, CheckStatus.Failed, $"the agent of {node} could not start its server: {obstacle}",
-            $"correct that, or set config_file, log_file or port of {node} in its cluster.toml and reload the agent",
+            $"fix that, or set config_file, log_file or port for {node} in its cluster.toml and reload the agent",
             Reason.InvalidConfiguration));
 
     /// <summary>The warning for a service that still acts when its server ends.</summary>
     public static PreflightCheck KeptBy(string node, string unit) => new(LetsGo, CheckStatus.Warning,
-        $"{unit} started the server of {node}. When that server ends, systemd may stop the one that the agent has started",
+        $"{unit} started PostgreSQL on {node}; when that server exits, systemd may also stop the next one that the agent starts",
         Disarm(node, unit));
 
     private static (string Name, HostUnits Units)[] Hosts(IEnumerable<(string Name, NextStart? Start)> nodes) =>
@@ -59,10 +59,10 @@ internal static class NextStartChecks
     [
         .. Obstacles(node, start),
         .. (start?.Differences ?? []).Select(difference => new PreflightCheck(CanStart, CheckStatus.Warning, $"{node}: {difference}",
-            "the agent passes no settings on the command line: put the ones that the server needs into postgresql.conf")),
+            "put the settings that the server needs into postgresql.conf; the agent passes none on the command line")),
         .. start is { Unread: null } ? [] : (PreflightCheck[])[new(CanStart, CheckStatus.Warning,
-            $"the start of {node} was not checked: {start?.Unread ?? "its agent did not report on it"}",
-            "upgrade the agent if it is of an earlier version; otherwise see its log")],
+            $"the next server start on {node} was not checked: {start?.Unread ?? "its agent did not report on it"}",
+            "upgrade the agent if it is version 0.1.0; otherwise check the agent log")],
     ];
 
     private static PreflightCheck[] BootOf(string node, HostUnits units, CheckStatus armed) => units switch
@@ -72,7 +72,7 @@ internal static class NextStartChecks
         { Agent: { Enabled: false, Name: var unit } } =>
         [
             new(AtBoot, armed, $"{unit} is not enabled on {node}: after a reboot neither the agent nor its server starts",
-                $"{Setup(node)}, or systemctl enable {unit}", Reason.InvalidConfiguration),
+                $"{Setup(node)}, or run systemctl enable {unit}", Reason.InvalidConfiguration),
         ],
         _ => [],
     };
@@ -87,7 +87,7 @@ internal static class NextStartChecks
         if (units.Debian is { } debian && (units.StartMode == "auto" || !debian.Masked))
         {
             yield return new(OneStarter, units.StartMode == "auto" && !debian.Masked ? armed : CheckStatus.Warning,
-                $"Debian's tools can start the server of {node} at a boot or a package upgrade: its start.conf says {units.StartMode}, "
+                $"Debian's tools can start PostgreSQL on {node} at boot or during a package upgrade: start.conf is {units.StartMode}, "
                 + $"and {debian.Name} is {(debian.Masked ? "masked" : "not masked")}",
                 Setup(node), Reason.InvalidConfiguration);
         }
@@ -116,8 +116,8 @@ internal static class NextStartChecks
 
     private static PreflightCheck Unknown(string check, string node, HostUnits units) =>
         new(
-            check, CheckStatus.Warning, $"systemd on {node} could not be asked: {units.Unread}",
-            "systemctl show has to work for the agent's user");
+            check, CheckStatus.Warning, $"could not query systemd on {node}: {units.Unread}",
+            "make sure that the agent's user can run systemctl show");
 
     private static string Setup(string node) => $"run pgcluster host setup as root on {node}";
 

@@ -36,18 +36,18 @@ internal static class PoolerAccess
                        l => Admits(primary.Lines!, l, facts, inDoubt: false) && !Admits(standby.Lines!, l, facts, inDoubt: true))
                where login is not null
                select new PreflightCheck(Name, CheckStatus.Warning,
-                   $"pg_hba.conf of {primary.Name} lets pooler {string.Join(", ", poolers)} in from {login.From} (database "
-                       + $"{login.Database}, user {login.User}), and that of {standby.Name} does not: "
-                       + $"clients are disconnected when {standby.Name} takes over",
-                   $"add the line to pg_hba.conf of {standby.Name}, and reload it: the file is not replicated"),
+                   $"pg_hba.conf on {primary.Name} accepts pooler {string.Join(", ", poolers)} from {login.From} (database "
+                       + $"{login.Database}, user {login.User}), but pg_hba.conf on {standby.Name} does not: "
+                       + $"clients would be disconnected after a failover to {standby.Name}",
+                   $"add the line to pg_hba.conf on {standby.Name} and reload; the file is not replicated"),
         ];
         return refusals.Length > 0
             ? refusals
             : [
                 new(
                     Name, CheckStatus.Passed,
-                    $"pg_hba.conf of {string.Join(", ", servers[NodeRole.Standby].Select(s => s.Name))} lets the poolers in as that of "
-                        + $"{primary.Name} does")
+                    $"pg_hba.conf on {string.Join(", ", servers[NodeRole.Standby].Select(s => s.Name))} accepts the same pooler logins "
+                        + $"as on {primary.Name}")
             ];
     }
 

@@ -18,25 +18,25 @@ internal static class PoolerCheckup
         foreach (var silent in poolers.Where(p => p.Settings is null))
         {
             yield return new("PoolerSettings", CheckStatus.Warning,
-                $"the settings of pooler {silent.Name} are not known{(silent.Evidence.Length > 0 ? $": {silent.Evidence}" : "")}",
+                $"the settings of pooler {silent.Name} are unknown{(silent.Evidence.Length > 0 ? $": {silent.Evidence}" : "")}",
                 silent.ShutsDown
-                    ? "wait until its last client has left, then start it again"
-                    : "start it and its keeper, of this version: a planned failover has to pause it",
+                    ? "wait until its last client has disconnected, then start it again"
+                    : "start PgBouncer and its controller, or upgrade the controller; a planned failover has to pause this pooler",
                 Reason.PoolerUnreachable);
         }
 
         if (facts.View.Redirect?.InForce is { InCluster: false } away)
         {
             const string Name = "ClientsElsewhere";
-            var led = $"switchover {away.RunId} has led the poolers to {away}";
+            var led = $"database move {away.RunId} has repointed the poolers to {away}";
             yield return away switch
             {
                 { Servers: null } => new(Name, CheckStatus.Warning,
-                    $"{led}, which is not of this cluster: they stay with that address when its server fails over",
-                    "see that the address moves with its primary, or give the clients the poolers of that server"),
-                { NoPrimary: true } => new(Name, CheckStatus.Failed, $"{led}, and no single primary is found among {away.Servers}",
-                    "see that one of them is the primary, and that postgres.user gets into each from every node; "
-                        + "the log of this primary's agent has their answers"),
+                    $"{led}, which is outside this cluster: the poolers will not follow a failover of that server",
+                    "use an address that follows that cluster's primary, or move the clients to that cluster's poolers"),
+                { NoPrimary: true } => new(Name, CheckStatus.Failed, $"{led}, but no single primary was found among {away.Servers}",
+                    "make sure that exactly one of them is a primary, and that postgres.user can log in to each from every node; "
+                        + "the agent log on this cluster's primary shows their responses"),
                 _ => new(Name, CheckStatus.Passed, $"{led}, the primary among {away.Servers}"),
             };
         }
@@ -44,7 +44,7 @@ internal static class PoolerCheckup
         PreflightCheck[] late = [.. FailoverChecks.Proxies(facts.View, false, new FailoverRequest())];
         foreach (var check in late.Length > 0 || poolers.Length == 0
             ? late
-            : [new("PoolerFollows", CheckStatus.Passed, "the template of every pooler leads to whoever is the next primary")])
+            : [new("PoolerFollows", CheckStatus.Passed, "every pooler can be repointed to a new primary")])
         {
             yield return check;
         }
@@ -59,28 +59,30 @@ internal static class PoolerCheckup
         {
             yield return new(
                 "PoolerPausable", CheckStatus.Failed, $"pooler {pooler.Name} cannot be paused: {pooler.Obstacle}",
-                "until then its clients notice every failover, or keep it from beginning", Reason.PreflightFailed);
+                "fix that first; until then a planned failover is refused, or this pooler's clients see errors", Reason.PreflightFailed);
         }
 
         foreach (var pooler in known.Where(p => p is { State: PoolerState.Paused, Lease: null }))
         {
             yield return new(
-                "PoolerActive", CheckStatus.Warning, $"the clients of pooler {pooler.Name} wait: {pooler.Evidence}",
-                $"Resume-PgPooler {pooler.Name}, unless whoever paused it is not done");
+                "PoolerActive", CheckStatus.Warning, $"pooler {pooler.Name} is paused, and its clients are waiting: {pooler.Evidence}",
+                $"run Resume-PgPooler {pooler.Name} unless the pause is still needed");
         }
 
         var failover = facts.Config.Failover;
         PreflightCheck[] checks =
         [
-            .. Each(known, "QueryWaitTimeout", "clients wait for as long as a pause may last", p => QueryWait(p.Settings!, failover)),
-            .. Each(known, "QueryTimeout", "no query is ended because it waited in a pause", p => Query(p.Settings!, failover)),
             .. Each(
-                known, "TransactionTimeout", "no transaction is ended because it waited in a pause",
+                known, "QueryWaitTimeout", "query_wait_timeout lets clients outlast the longest pause",
+                p => QueryWait(p.Settings!, failover)),
+            .. Each(known, "QueryTimeout", "query_timeout does not expire during a pause", p => Query(p.Settings!, failover)),
+            .. Each(
+                known, "TransactionTimeout", "transaction_timeout does not expire during a pause",
                 p => Transaction(p.Settings!, failover)),
-            .. Each(known, "PoolMode", "a pause waits for transactions, not for sessions", Mode),
-            .. Each(known, "ServerLoginRetry", "a server that was gone is tried again within 1 s", p => LoginRetry(p.Settings!)),
+            .. Each(known, "PoolMode", "no pooler uses session pooling, so a pause waits only for open transactions", Mode),
+            .. Each(known, "ServerLoginRetry", "a failed server connection is retried within 1 s", p => LoginRetry(p.Settings!)),
             .. Each(
-                known, "TcpUserTimeout", "a host that is gone without a word is given up when clients wait for its successor",
+                known, "TcpUserTimeout", "tcp_user_timeout closes connections to an unreachable primary before the failover ends",
                 p => TcpUser(p.Settings!, facts.Config.Leader.Ttl)),
             .. PoolerProductionChecks.Run(known),
             .. PoolerAccess.Check(facts),
@@ -106,15 +108,15 @@ internal static class PoolerCheckup
     private static (CheckStatus Status, string Evidence, string Remedy)? QueryWait(PoolerSettings settings, FailoverConfig failover)
     {
         var remedy = Text(
-            $"set query_wait_timeout above failover.pause_expiry ({failover.PauseExpiry.TotalSeconds} s), or 0, in its template");
+            $"set query_wait_timeout in the template to 0, or above failover.pause_expiry ({failover.PauseExpiry.TotalSeconds} s)");
         return settings.QueryWaitTimeoutSeconds switch
         {
             > 0 and var limit when limit <= failover.MigrateTimeout.TotalSeconds => (CheckStatus.Failed,
-                Text($"it disconnects clients that have waited {limit} s (query_wait_timeout), and a failover may take ")
+                Text($"clients are disconnected after waiting {limit} s (query_wait_timeout), but a failover may take ")
                     + Text($"{failover.MigrateTimeout.TotalSeconds} s (failover.migrate_timeout)"),
                 remedy),
             > 0 and var limit when limit <= failover.PauseExpiry.TotalSeconds => (CheckStatus.Warning,
-                Text($"it disconnects clients that have waited {limit} s (query_wait_timeout), and a pause that nobody ends lasts ")
+                Text($"clients are disconnected after waiting {limit} s (query_wait_timeout), but a pause can last up to ")
                     + Text($"{failover.PauseExpiry.TotalSeconds} s (failover.pause_expiry)"),
                 remedy),
             _ => null,
@@ -124,16 +126,17 @@ internal static class PoolerCheckup
     private static (CheckStatus Status, string Evidence, string Remedy)? Query(PoolerSettings settings, FailoverConfig failover) =>
         settings.QueryTimeoutSeconds is > 0 and var limit && limit <= failover.PauseExpiry.TotalSeconds
             ? (CheckStatus.Warning,
-                Text($"it disconnects clients whose query has taken {limit} s (query_timeout), and the wait in a pause counts"),
-                Text($"bound queries by statement_timeout in PostgreSQL, or set query_timeout well above failover.pause_expiry ")
+                Text($"clients are disconnected when a query takes {limit} s (query_timeout), including the time spent in a pause"),
+                Text($"limit queries with statement_timeout in PostgreSQL, or set query_timeout far above failover.pause_expiry ")
                     + Text($"({failover.PauseExpiry.TotalSeconds} s)"))
             : null;
 
     private static (CheckStatus Status, string Evidence, string Remedy)? Transaction(PoolerSettings settings, FailoverConfig failover) =>
         settings.TransactionTimeoutSeconds is > 0 and var limit && limit <= failover.PauseExpiry.TotalSeconds
             ? (CheckStatus.Warning,
-                Text($"it disconnects clients whose transaction has taken {limit} s (transaction_timeout), and the wait in a pause counts"),
-                Text($"bound transactions by transaction_timeout in PostgreSQL 17, or set PgBouncer's well above failover.pause_expiry ")
+                Text($"clients are disconnected when a transaction takes {limit} s (transaction_timeout), ")
+                    + Text($"including the time spent in a pause"),
+                Text($"use transaction_timeout in PostgreSQL 17 or later instead, or set PgBouncer's far above failover.pause_expiry ")
                     + Text($"({failover.PauseExpiry.TotalSeconds} s)"))
             : null;
 
@@ -147,51 +150,51 @@ internal static class PoolerCheckup
         var small = nodes.Select(n => (n.Name, Limit: n.Postgres?.HotStandbyLimits.GetValueOrDefault("max_connections") ?? 0))
             .Where(n => n.Limit > 0 && n.Limit < most).ToArray();
         return small.Length == 0
-            ? new("PoolSize", CheckStatus.Passed, "every server takes as many connections as the poolers may open")
+            ? new("PoolSize", CheckStatus.Passed, "every server accepts as many connections as the poolers can open")
             : new("PoolSize", CheckStatus.Warning,
-                Text($"the poolers may open {most} connections, ")
-                    + Text($"and {string.Join(", ", small.Select(n => Text($"{n.Name} takes {n.Limit}")))} (max_connections): ")
-                    + Text($"clients that wait for one that is refused are disconnected"),
+                Text($"the poolers can open {most} connections, ")
+                    + Text($"but {string.Join(", ", small.Select(n => Text($"{n.Name} accepts {n.Limit}")))} (max_connections): ")
+                    + Text($"waiting clients are disconnected when the server refuses a connection"),
                 "lower default_pool_size or max_db_connections in the templates, or raise max_connections");
     }
 
     private static (CheckStatus Status, string Evidence, string Remedy)? Mode(PoolerInfo pooler) =>
         pooler.PoolMode?.Contains("session", StringComparison.Ordinal) == true
             ? (CheckStatus.Warning,
-                $"pool_mode is {pooler.PoolMode}: a pause is reached only when the clients of every session have disconnected",
-                "set pool_mode = transaction, where the application can do with it")
+                $"pool_mode is {pooler.PoolMode}, so a pause completes only after all clients have disconnected",
+                "set pool_mode = transaction if the application supports it")
             : null;
 
     private static (CheckStatus Status, string Evidence, string Remedy)? LoginRetry(PoolerSettings settings) =>
         settings.ServerLoginRetrySeconds switch
         {
             > LongestLoginRetry and var retry => (CheckStatus.Warning,
-                Text($"after a server could not be reached clients get an error for {retry} s (server_login_retry), ")
-                    + Text($"though the next one could be"),
+                Text($"after a failed server connection, clients get errors for {retry} s (server_login_retry), ")
+                    + Text($"even if the new primary is available"),
                 "set server_login_retry = 0.1 in its template"),
             0 => (CheckStatus.Warning,
-                "it tries a server that is gone without a break (server_login_retry = 0), which takes a whole processor",
+                "failed server connections are retried without a delay (server_login_retry = 0), which uses a whole CPU core",
                 "set server_login_retry = 0.1 in its template"),
             _ => null,
         };
 
     private static (CheckStatus Status, string Evidence, string Remedy)? TcpUser(PoolerSettings settings, TimeSpan lease)
     {
-        // Clients wait from three fifths of the lease on, and somebody else leads when it is over.
+        // The poolers are paused after three fifths of the lease, and a new leader is elected when the lease expires.
         var (limit, remedy) = (settings.TcpUserTimeoutMilliseconds,
-            Text($"set tcp_user_timeout = {0.75 * lease.TotalMilliseconds:0}, three quarters of leader.ttl, in its template"));
+            Text($"set tcp_user_timeout = {0.75 * lease.TotalMilliseconds:0} (three quarters of leader.ttl) in its template"));
         return limit switch
         {
             0 => (CheckStatus.Warning,
-                "connections to a host that is gone without a word hang for as long as the system lets them (tcp_user_timeout = 0)",
+                "connections to an unreachable host hang until the operating system's TCP timeout (tcp_user_timeout = 0)",
                 remedy),
             _ when limit > lease.TotalMilliseconds => (CheckStatus.Warning,
-                Text($"connections to a host that is gone without a word hang for {limit} ms (tcp_user_timeout), ")
-                    + Text($"and a takeover that comes before has to drop all clients of the database"),
+                Text($"connections to an unreachable host hang for {limit} ms (tcp_user_timeout), ")
+                    + Text($"so an automatic failover that finishes earlier has to disconnect all clients of the database"),
                 remedy),
             _ when limit < lease.TotalMilliseconds * 3 / 5 => (CheckStatus.Warning,
-                Text($"it gives a silent host up after {limit} ms (tcp_user_timeout), before anybody lets its clients wait: ")
-                    + Text($"they come back and are refused"),
+                Text($"connections to an unreachable host close after {limit} ms (tcp_user_timeout), before the pooler is paused, ")
+                    + Text($"so clients that reconnect get errors"),
                 remedy),
             _ => null,
         };

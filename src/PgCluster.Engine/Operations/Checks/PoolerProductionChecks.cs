@@ -42,8 +42,8 @@ internal static class PoolerProductionChecks
             "max_prepared_statements is 0; JDBC, psycopg and asyncpg prepare statements by default, which fails in a transaction pool",
             "set max_prepared_statements = 200 in the template",
             tooOld.Length == 0
-                ? "every pooler keeps prepared statements"
-                : $"PgBouncer before 1.21 ({string.Join(", ", tooOld)}) cannot keep prepared statements in a transaction pool; "
+                ? "every pooler supports prepared statements"
+                : $"PgBouncer before 1.21 ({string.Join(", ", tooOld)}) does not support prepared statements in a transaction pool; "
                     + "applications must turn them off (see Get-PgConnectionString)");
 
         static bool CanKeep(PoolerInfo pooler) => ProductionTemplate.KeepsPreparedStatements(pooler.Version ?? "");

@@ -19,7 +19,7 @@ internal static class ReadinessRule
     {
         if (look.View.Nodes.FirstOrDefault(n => n.Name == name) is not { } node)
         {
-            return new NodeReadiness(name, ["is no node of the cluster"]);
+            return new NodeReadiness(name, ["it is not a node of the cluster"]);
         }
 
         string?[] missing = condition == NodeCondition.Ready
@@ -34,13 +34,13 @@ internal static class ReadinessRule
         var leads = view.Manager.Has(ManagerCapability.Elections) ? view.Leader?.Node : view.Primary?.Name;
         return node switch
         {
-            { Postgres: null } => $"its agent does not answer ({node.Node.Evidence})",
-            _ when !view.Store.HasQuorum => "etcd does not answer, so that its role is not known",
-            { Node.State: not NodeState.Running } => $"its PostgreSQL is {node.Node.State}{Evidence(node)}",
-            _ when leads is null => "no node leads, so that its role is not known",
-            { Node.Role: not NodeRole.Primary } when leads == node.Name => "it leads, and its PostgreSQL does not run as the primary yet",
+            { Postgres: null } => $"its agent does not respond ({node.Node.Evidence})",
+            _ when !view.Store.HasQuorum => "its role is unknown because etcd does not respond",
+            { Node.State: not NodeState.Running } => $"PostgreSQL is {node.Node.State}{Evidence(node)}",
+            _ when leads is null => "its role is unknown because there is no leader",
+            { Node.Role: not NodeRole.Primary } when leads == node.Name => "it is the leader, but does not run as the primary yet",
             _ when leads == node.Name => null,
-            { Node.Role: NodeRole.Primary } => $"its PostgreSQL runs as a primary, and {leads} leads",
+            { Node.Role: NodeRole.Primary } => $"it runs as a primary, but {leads} is the leader",
             _ => Streaming(view, leads, node),
         };
     }
@@ -49,7 +49,7 @@ internal static class ReadinessRule
     {
         if (view.Nodes.FirstOrDefault(n => n.Name == leads) is not { IsRunningPrimary: true, Postgres: { } primary } leader)
         {
-            return $"{leads} leads, and does not run as the primary yet";
+            return $"the leader, {leads}, does not run as the primary yet";
         }
 
         return primary.Standbys.FirstOrDefault(s => s.Name == node.Name) switch
@@ -57,7 +57,7 @@ internal static class ReadinessRule
             null => $"it does not stream from {leads}{Evidence(node)}",
             { State: not "streaming" } peer => $"it does not stream from {leads} yet: {peer.State}",
             _ when node.Node.Timeline != leader.Node.Timeline => string.Create(
-                CultureInfo.InvariantCulture, $"it is on timeline {node.Node.Timeline}, and {leads} on {leader.Node.Timeline}"),
+                CultureInfo.InvariantCulture, $"it is on timeline {node.Node.Timeline}, but {leads} is on timeline {leader.Node.Timeline}"),
             _ => null,
         };
     }
@@ -68,11 +68,11 @@ internal static class ReadinessRule
     private static string? Health(ReadinessSnapshot look, NodeObservation node) => (node.Postgres, look.Consensus) switch
     {
         (null, _) => null,
-        (_, null) => look.View.Store.HasQuorum ? "what the observers see is not known" : null,
+        (_, null) => look.View.Store.HasQuorum ? "the votes of the health observers are unknown" : null,
         (_, { } consensus) => consensus.Of(node.Name) is { IsHealthy: false } verdict
             ? string.Create(
                 CultureInfo.InvariantCulture,
-                $"{verdict.HealthyVotes} of {consensus.Voters.Count} observers see it well, and {verdict.Needed} are needed")
+                $"{verdict.HealthyVotes} of {consensus.Voters.Count} observers report it healthy, but {verdict.Needed} are needed")
             : null,
     };
 

@@ -29,7 +29,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
         {
             throw new PgClusterException(Reason.InvalidArgument, string.Create(
                 CultureInfo.InvariantCulture,
-                $"nodes can be waited for 1 ms to {Longest.TotalDays} days, not for {timeout.TotalSeconds:0.#######} s"));
+                $"the timeout must be between 1 ms and {Longest.TotalDays} days, not {timeout.TotalSeconds:0.#######} s"));
         }
 
         using var budget = new TimeLimit(timeout, time, cancellationToken);
@@ -69,7 +69,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
         var all = view.Nodes.Select(n => n.Name).ToArray();
         return names?.FirstOrDefault(n => !all.Contains(n, StringComparer.Ordinal)) is { } unknown
             ? throw new PgClusterException(
-                Reason.NodeNotFound, $"no node is named {unknown}; there are {string.Join(", ", all)}") { Target = unknown }
+                Reason.NodeNotFound, $"no node is named {unknown}; the nodes are {string.Join(", ", all)}") { Target = unknown }
             : names ?? all;
     }
 

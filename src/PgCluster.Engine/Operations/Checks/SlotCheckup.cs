@@ -54,10 +54,10 @@ internal static class SlotCheckup
 
         string[] old = [.. held.Where(h => h.Slot.XminAge > (!h.Slot.Active && IsOurs(h.Slot) ? OldIdleXmin : OldXmin)).Select(Describe)];
         yield return old.Length == 0
-            ? new("SlotHorizon", CheckStatus.Passed, $"the oldest xmin is that of {Describe(held[0])}")
+            ? new("SlotHorizon", CheckStatus.Passed, $"the slot with the oldest xmin is {Describe(held[0])}")
             : new("SlotHorizon", CheckStatus.Warning, $"replication slots keep VACUUM from removing rows: {WhatStaysBehind.Listed(old)}",
-                "for an active slot, end the old transaction on its standby or let its consumer catch up; for an idle one, start its node "
-                + "or consumer, or drop the slot, which also releases its WAL");
+                "for an active slot, finish the old transaction on its standby or let its consumer catch up; for an idle slot, start "
+                    + "its node or consumer, or drop the slot, which also releases its WAL");
 
         static string Describe((string Node, ReplicationSlot Slot) h) => string.Create(
             CultureInfo.InvariantCulture,
@@ -82,16 +82,17 @@ internal static class SlotCheckup
     private static PreflightCheck Retention(string name, PostgresStatus server) =>
         (server.Slots.Count(s => s.Logical || !IsOurs(s)), server.SlotWalKeepMegabytes) switch
         {
-            (0, _) => new("SlotRetention", CheckStatus.Passed, "no slot of others keeps WAL"),
+            (0, _) => new("SlotRetention", CheckStatus.Passed, "no external slot retains WAL"),
             (_, null) => new(
-                "SlotRetention", CheckStatus.Warning, "the agent does not say how much WAL slots may keep", "use an agent of this version"),
+                "SlotRetention", CheckStatus.Warning, "the agent does not report max_slot_wal_keep_size", "upgrade the agent"),
             (var others, < 0) => new("SlotRetention", CheckStatus.Warning,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{others} slots of {name} may keep WAL until the disk is full (max_slot_wal_keep_size = -1)"),
-                "set max_slot_wal_keep_size to what the disk can spare"),
+                    $"{others} slots on {name} can retain WAL until the disk is full (max_slot_wal_keep_size = -1)"),
+                "set max_slot_wal_keep_size to a size that fits on the disk"),
             (_, var limit) => new(
-                "SlotRetention", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"slots keep at most {limit} MiB of WAL")),
+                "SlotRetention", CheckStatus.Passed,
+                string.Create(CultureInfo.InvariantCulture, $"slots retain at most {limit} MiB of WAL")),
         };
 
     /// <summary>A slot of a standby that nobody uses keeps its WAL until the disk is full, or until its limit.</summary>
@@ -100,11 +101,11 @@ internal static class SlotCheckup
         var slots = standby.Slots.Where(s => s is { Active: false, Synced: false, RestartLsn: not null })
             .Where(s => s.Logical || !(IsOurs(s) || declared.Contains(s.Name))).ToArray();
         return slots.Length == 0 ? null : new("SlotRetention", CheckStatus.Warning,
-            $"nobody reads from {string.Join(", ", slots.Select(s => $"slot {s.Name}{Kept(s)}"))} of the standby {name}",
-            $"if it is of no use, there: {string.Join(" ", slots.Select(s => $"SELECT pg_drop_replication_slot('{s.Name}');"))}");
+            $"standby {name} has inactive slots: {string.Join(", ", slots.Select(s => $"{s.Name}{Kept(s)}"))}",
+            $"if they are unused, run on {name}: {string.Join(" ", slots.Select(s => $"SELECT pg_drop_replication_slot('{s.Name}');"))}");
 
         string Kept(ReplicationSlot slot) => standby.Lsn is { } end && slot.RestartLsn is { } from
-            ? string.Create(CultureInfo.InvariantCulture, $", which keeps {from.BytesBehind(end) >> 20} MiB of WAL,")
+            ? string.Create(CultureInfo.InvariantCulture, $" (retains {from.BytesBehind(end) >> 20} MiB of WAL)")
             : "";
     }
 
@@ -115,15 +116,15 @@ internal static class SlotCheckup
         return missing.Length == 0
             ? new("LogicalSlots", CheckStatus.Passed, "every standby has a copy of each logical slot")
             : new("LogicalSlots", CheckStatus.Warning,
-                $"logical slots that would be lost with a failover: "
-                    + $"{string.Join("; ", missing.Select(n => $"to {n.Name} {string.Join(", ", n.Lost)}"))}",
+                "logical slots would be lost in a failover: "
+                    + $"{string.Join("; ", missing.Select(n => $"{n.Name} lacks {string.Join(", ", n.Lost)}"))}",
                 LogicalSlots.CanBeCopied(primary)
-                    ? "a standby has its copy a while after the consumer has read on; where it gets none, see the server's log there for "
-                        + "what slot synchronisation lacks"
+                    ? "a standby synchronizes a slot shortly after its consumer advances; if it does not, check the standby's server log "
+                        + "for slot synchronization errors"
                     : string.Create(
                         CultureInfo.InvariantCulture,
-                        $"their consumers have to begin anew after a failover: "
-                            + $"standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
+                        $"resynchronize their consumers after a failover; "
+                            + $"standbys synchronize logical slots only in PostgreSQL {LogicalSlots.FirstVersion} and later"));
     }
 
     private static bool IsOurs(ReplicationSlot slot) => SlotName.IsOurs(slot.Name);

@@ -37,7 +37,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
                 return successor.State == wanted ? successor : throw new PgClusterException(
                     Reason.PlanStale, string.Create(
                         CultureInfo.InvariantCulture,
-                        $"pid {successor.Pid}, started to replace {daemon.Name}, ended: {successor.Error ?? $"it is {successor.State}"}"))
+                        $"the successor of {daemon.Name} (pid {successor.Pid}) exited: "
+                            + $"{successor.Error ?? $"its state is {successor.State}"}"))
                 {
                     Target = daemon.Name
                 };
@@ -53,7 +54,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
             if (now.FirstOrDefault(d => d.IsSameProcessAs(daemon))?.Error is { } refused
                 && (refused != daemon.Error || time.GetElapsedTime(told) > ToAnswer))
             {
-                throw new PgClusterException(Reason.PlanStale, $"{daemon.Name} did not do it: {refused}") { Target = daemon.Name };
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{daemon.Name} did not start a successor: {refused}") { Target = daemon.Name };
             }
 
             await Task.Delay(BetweenLooks, time, cancellationToken);
@@ -108,7 +110,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
                 await FindAsync(daemon, budget.Token), new DaemonOrder(DaemonOrderKind.Rehearse), budget.Token);
             return Result(
                 true, successor.Version,
-                $"it could take over {(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}");
+                $"the successor can take over "
+                    + $"{(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "the daemon's work")}");
         }
         catch (PgClusterException e)
         {
@@ -117,7 +120,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return Result(
-                false, "", string.Create(CultureInfo.InvariantCulture, $"it had not come to an end after {ToReplace.TotalSeconds:0} s"));
+                false, "", string.Create(CultureInfo.InvariantCulture, $"the dry run did not finish within {ToReplace.TotalSeconds:0} s"));
         }
     }
 
@@ -145,8 +148,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
                 Reason.StepTimeout,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine}) was told to end, "
-                        + $"and had not {timeout.TotalSeconds:0.#} s later"),
+                    $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine}) was asked to stop, "
+                        + $"but did not exit within {timeout.TotalSeconds:0.#} s"),
                 e) { Target = daemon.Name };
         }
     }
@@ -155,5 +158,5 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         (await observer.ObserveAsync(cancellationToken)).AtWork.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
         ?? throw new PgClusterException(Reason.PlanStale, string.Create(
             CultureInfo.InvariantCulture,
-            $"pid {daemon.Pid} on {daemon.Machine} is not running as {daemon.Name} any more")) { Target = daemon.Name };
+            $"pid {daemon.Pid} on {daemon.Machine} is no longer running as {daemon.Name}")) { Target = daemon.Name };
 }

@@ -43,7 +43,7 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
             return (keeper, [],
-                new PgClusterException(Reason.AgentUnreachable, $"the daemon at {keeper} does not answer", e) { Target = keeper });
+                new PgClusterException(Reason.AgentUnreachable, $"the daemon at {keeper} does not respond", e) { Target = keeper });
         }
     }
 }

@@ -19,15 +19,15 @@ internal static class DaemonUpgradeChecks
             CommonChecks.LockFree(view),
             .. Unknown(census, request),
             .. census.Silent.Select(
-                s => new PreflightCheck("KeeperAnswers", CheckStatus.Warning, s.Message, "what runs there stays as it is")),
+                s => new PreflightCheck("KeeperAnswers", CheckStatus.Warning, s.Message, "the daemons on that host will not be upgraded")),
             .. chosen.GroupBy(d => d.Name).Where(same => same.Count() > 1).Select(same => new PreflightCheck(
                 "OneOfEach", CheckStatus.Failed,
                 $"{same.Key} runs on {string.Join(" and ", same.Select(d => $"{d.Machine} (pid {d.Pid})"))}",
-                "end the one that is not meant to be", Reason.PreflightFailed)),
+                "stop the duplicate", Reason.PreflightFailed)),
             .. chosen.Select(Followable),
             .. census.Alive.Where(d => d.State != DaemonState.Running && chosen.Any(c => c.Name == d.Name)).Select(d => new PreflightCheck(
                 "NoneAtIt", CheckStatus.Failed, $"pid {d.Pid} of {d.Name} is {d.State}",
-                "wait until it has ended or is running: Get-PgDaemon shows it", Reason.LockHeld)),
+                "wait until Get-PgDaemon shows that the process is running or has exited", Reason.LockHeld)),
         ];
         return (view.Judged(
             OperationKinds.Upgrade, checks) with { Node = chosen.Length == 0 ? null : string.Join(",", chosen.Select(d => d.Name)) },
@@ -43,16 +43,16 @@ internal static class DaemonUpgradeChecks
         (request.Names ?? []).Where(name => census.AtWork.All(s => !string.Equals(s.Daemon.Name, name, StringComparison.OrdinalIgnoreCase)))
             .Select(name => new PreflightCheck(
                 "DaemonKnown", CheckStatus.Failed,
-                $"no daemon {name} is running; there are {string.Join(", ", census.AtWork.Select(s => s.Daemon.Name))}",
-                "name one of these, or start it", Reason.InvalidArgument));
+                $"no daemon named {name} is running; the running daemons are {string.Join(", ", census.AtWork.Select(s => s.Daemon.Name))}",
+                "specify one of these daemons, or start the missing one", Reason.InvalidArgument));
 
     private static PreflightCheck Followable(ClusterDaemon daemon) => daemon.CanBeFollowed
         ? new("CanBeFollowed", CheckStatus.Passed, string.Create(
             CultureInfo.InvariantCulture,
-            $"{daemon.Name} on {daemon.Machine} (pid {daemon.Pid}, {daemon.Version}) is replaced by {daemon.Program}"))
+            $"{daemon.Name} on {daemon.Machine} (pid {daemon.Pid}, {daemon.Version}) will be replaced by {daemon.Program}"))
         : new("CanBeFollowed", CheckStatus.Failed,
-            $"{daemon.Name} on {daemon.Machine} gives its sockets to nobody: agent.handoff_directory is empty there",
-            "set it and restart the daemon once, or leave it out", Reason.NotSupportedHere);
+            $"{daemon.Name} on {daemon.Machine} cannot be upgraded in place because agent.handoff_directory is not set there",
+            "set agent.handoff_directory and restart the daemon once, or omit this daemon", Reason.NotSupportedHere);
 
     private static int Rank(string name, string? primary) =>
         (name.StartsWith("supervise-", StringComparison.Ordinal), name == $"supervise-{primary}") switch

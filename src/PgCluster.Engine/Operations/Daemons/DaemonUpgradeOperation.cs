@@ -39,18 +39,18 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
 
         foreach (var daemon in daemons)
         {
-            Step("rehearse", $"start {daemon.Program} to see whether it could take over",
+            Step("rehearse", $"start {daemon.Program} in a dry run of the handoff",
                 [daemon.Name], DaemonControl.ToReplace, Guarded(ct => RehearseAsync(daemon.Name, ct)));
         }
 
         foreach (var daemon in daemons)
         {
             Step(StepNames.Follow,
-                $"let pid {daemon.Pid} ({daemon.Version}) on {daemon.Machine} start {daemon.Program}, and wait until that runs",
+                $"replace pid {daemon.Pid} ({daemon.Version}) on {daemon.Machine} with {daemon.Program}",
                 [daemon.Name], DaemonControl.ToReplace, Guarded(ct => ReplaceAsync(daemon.Name, ct)));
             Step("drain", string.Create(
                 CultureInfo.InvariantCulture,
-                $"wait until pid {daemon.Pid} has ended: connections may go on for {drain.TotalSeconds:0.###} s"),
+                $"wait until pid {daemon.Pid} exits (its connections get up to {drain.TotalSeconds:0.###} s to finish)"),
                 [daemon.Name], drain + ToEnd, Guarded(ct => DrainAsync(daemon.Name, ct)), lasting: true);
         }
     }
@@ -59,8 +59,8 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
     {
         var successor = await Control.StartSuccessorAsync(
             await FindAsync(name, cancellationToken), new DaemonOrder(DaemonOrderKind.Rehearse), cancellationToken);
-        return $"{successor.Version} could take over "
-            + $"{(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}";
+        return $"version {successor.Version} can take over "
+            + $"{(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "the daemon's work")}";
     }
 
     private async Task<string> ReplaceAsync(string name, CancellationToken cancellationToken)
@@ -71,15 +71,15 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
             sighting, new DaemonOrder(DaemonOrderKind.Upgrade, request.DrainTimeout), cancellationToken);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"pid {successor.Pid} ({successor.Version}) runs in the place of pid {sighting.Daemon.Pid} ({sighting.Daemon.Version}), "
-                + $"{successor.TakeoverMs:0} ms after its turn began");
+            $"pid {successor.Pid} ({successor.Version}) replaced pid {sighting.Daemon.Pid} ({sighting.Daemon.Version}); "
+                + $"the handoff took {successor.TakeoverMs:0} ms");
     }
 
     private async Task<string> DrainAsync(string name, CancellationToken cancellationToken)
     {
         var old = _old[name];
         var left = await Control.UntilEndedAsync(old, cancellationToken);
-        return string.Create(CultureInfo.InvariantCulture, $"pid {old.Pid} has ended; it was last seen with {left} connections");
+        return string.Create(CultureInfo.InvariantCulture, $"pid {old.Pid} exited; it last reported {left} connections");
     }
 
     private async Task<SeenDaemon> FindAsync(string name, CancellationToken cancellationToken)
@@ -87,6 +87,8 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
         var found = (await Daemons.ObserveAsync(cancellationToken)).AtWork.Where(s => s.Daemon.Name == name).ToArray();
         return found is [var one] ? one : throw new PgClusterException(
             Reason.PlanStale,
-            found.Length == 0 ? $"no daemon {name} is running now" : $"{found.Length} daemons {name} are running now") { Target = name };
+            found.Length == 0
+                ? $"daemon {name} is no longer running"
+                : $"{found.Length} daemons named {name} are running") { Target = name };
     }
 }

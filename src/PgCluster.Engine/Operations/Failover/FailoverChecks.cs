@@ -4,44 +4,44 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>The checks of a failover that are the same under every manager. Pure: everything they know is in the view.</summary>
+/// <summary>The failover checks that are the same under every manager. They are pure functions of the view.</summary>
 internal static class FailoverChecks
 {
-    /// <summary>Whether the store names the primary.</summary>
+    /// <summary>Checks that the address published in etcd is the primary's.</summary>
     internal static PreflightCheck Published(ClusterView view, NodeObservation primary) =>
         view.PublishedNode?.Name == primary.Name
-            ? new("PublishedPrimary", CheckStatus.Passed, $"etcd names {primary.Name}, {view.PublishedPrimary!.Value}")
+            ? new("PublishedPrimary", CheckStatus.Passed, $"etcd lists {primary.Name} ({view.PublishedPrimary!.Value}) as the primary")
             : new("PublishedPrimary", CheckStatus.Failed,
-                $"etcd names {view.PublishedPrimary?.Value ?? "nobody"} while {primary.Name} is the primary",
-                $"see why the agent of {primary.Name} does not publish", Reason.PreflightFailed);
+                $"etcd lists {view.PublishedPrimary?.Value ?? "no node"} as the primary, but {primary.Name} is the primary",
+                $"check the agent log on {primary.Name} to see why it does not publish its address", Reason.PreflightFailed);
 
-    /// <summary>Whether the agents answer; those that need not are warned of.</summary>
+    /// <summary>Checks that the agents respond. An agent that the failover does not need causes only a warning.</summary>
     internal static IEnumerable<PreflightCheck> Agents(ClusterView view, FailoverRequest request, string? target)
     {
         foreach (var node in view.Nodes.Where(n => !n.Answers))
         {
-            // Whoever took a node out of service may have switched it off: the next one can still hand over.
+            // A node that is out of service may be powered off. That must not prevent draining the next node.
             var optional = node.Name != target && (request.Force || node.Node.Suspended is not null);
             yield return new("AgentAnswers", optional ? CheckStatus.Warning : CheckStatus.Failed,
-                $"the agent of {node.Name}{OutOfService(view, node.Name)} does not answer: {node.Node.Evidence}",
-                "start it, or go on without this node by -Force", Reason.AgentUnreachable);
+                $"the agent of {node.Name}{OutOfService(view, node.Name)} does not respond: {node.Node.Evidence}",
+                "start the agent, or use -Force to continue without this node", Reason.AgentUnreachable);
         }
 
         if (view.Nodes.All(n => n.Answers))
         {
             yield return new(
-                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {view.Nodes.Count} agents answer"));
+                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {view.Nodes.Count} agents respond"));
         }
     }
 
-    /// <summary>Whether sessions would keep a pooler from pausing.</summary>
+    /// <summary>Checks for long transactions, which would block the pause.</summary>
     internal static PreflightCheck PauseBlockers(ClusterView view, BlockerPolicy policy, FailoverConfig options)
     {
         if (view.BlockersUnknown is { } why)
         {
             return new("PauseBlockers", policy == BlockerPolicy.Abort ? CheckStatus.Failed : CheckStatus.Warning,
                 $"open transactions on the primary were not checked: {why}",
-                "try again, or look for long transactions in pg_stat_activity and choose -BlockerPolicy Wait", Reason.BlockedBySessions);
+                "try again, or check pg_stat_activity for long transactions and use -BlockerPolicy Wait", Reason.BlockedBySessions);
         }
 
         if (view.Blockers.Count == 0)
@@ -51,13 +51,15 @@ internal static class FailoverChecks
 
         var named = string.Join("; ", view.Blockers.Select(b => string.Create(
             CultureInfo.InvariantCulture, $"pid {b.Pid} of {b.User} in {b.Database}, {b.State}, for {b.AgeSeconds:0.0} s")));
-        return new("PauseBlockers", policy == BlockerPolicy.Abort ? CheckStatus.Failed : CheckStatus.Warning, named,
+        return new("PauseBlockers", policy == BlockerPolicy.Abort ? CheckStatus.Failed : CheckStatus.Warning,
+            $"long transactions are open: {named}",
             policy switch
             {
-                BlockerPolicy.Terminate => "they are terminated when half of the pause timeout is over",
-                BlockerPolicy.Abort => "end them, or choose another -BlockerPolicy",
+                BlockerPolicy.Terminate => "these sessions will be terminated after half of failover.pause_timeout",
+                BlockerPolicy.Abort => "terminate these sessions, or use -BlockerPolicy Wait or Terminate",
                 _ => string.Create(
-                    CultureInfo.InvariantCulture, $"the pause waits for them, {options.PauseTimeout.TotalSeconds:0.###} s at most"),
+                    CultureInfo.InvariantCulture,
+                    $"the pause waits up to {options.PauseTimeout.TotalSeconds:0.###} s (failover.pause_timeout) for these transactions"),
             }, Reason.BlockedBySessions);
     }
 
@@ -67,7 +69,7 @@ internal static class FailoverChecks
         {
             return new("Target", CheckStatus.Failed,
                 string.Join("; ", candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")),
-                "remove the cause on one of these nodes; Repair-PgClusterNode helps one that does not replicate",
+                "fix the cause on one of these nodes; run Repair-PgClusterNode for a node that does not replicate",
                 Reason.NoEligibleCandidate);
         }
 
@@ -75,8 +77,9 @@ internal static class FailoverChecks
         return verdict switch
         {
             null => new(
-                "Target", CheckStatus.Failed, $"no node is named {target}; there are {string.Join(", ", candidates.Select(c => c.Node))}",
-                "name one of these", Reason.NodeNotFound),
+                "Target", CheckStatus.Failed,
+                $"no node is named {target}; the nodes are {string.Join(", ", candidates.Select(c => c.Node))}",
+                "specify one of these nodes", Reason.NodeNotFound),
             { Eligible: false } => new("Target", CheckStatus.Failed, $"{target} {string.Join(", ", verdict.Reasons)}",
                 "choose another -Target, or repair this node", Reason.TargetNotEligible),
             _ => new(
@@ -85,7 +88,7 @@ internal static class FailoverChecks
         };
     }
 
-    /// <summary>Whether a pooler can be paused, and leads to the primary.</summary>
+    /// <summary>Checks that a pooler can be paused and points to the primary.</summary>
     internal static PreflightCheck Pooler(
         ClusterView view, PoolerObservation observed, NodeObservation? primary, bool forced, FailoverRequest request)
     {
@@ -93,72 +96,75 @@ internal static class FailoverChecks
         if (pooler.ShutsDown)
         {
             return new(
-                "PoolerActive", CheckStatus.Warning, $"pooler {pooler.Name} is left out: {pooler.Evidence}",
-                "its last clients notice what is done meanwhile", Reason.PoolerUnreachable);
+                "PoolerActive", CheckStatus.Warning, $"pooler {pooler.Name} will not be paused: {pooler.Evidence}",
+                "its remaining clients may see errors during the operation", Reason.PoolerUnreachable);
         }
 
         if (pooler.State == PoolerState.Unreachable)
         {
-            var beside = OutOfService(view, pooler.Node);
-            return new("PoolerAnswers", IsLeftOut(view, pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
-                $"pooler {pooler.Name}{(beside.Length > 0 ? $" beside {pooler.Node}{beside}" : "")} does not answer: {pooler.Evidence}",
-                $"start it and its keeper at {pooler.Keeper}, or go on without it by -Force", Reason.PoolerUnreachable);
+            var suspension = OutOfService(view, pooler.Node);
+            return new("PoolerAnswers", CanSkip(view, pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
+                $"pooler {pooler.Name}{(suspension.Length > 0 ? $" on {pooler.Node}{suspension}" : "")} does not respond: "
+                    + $"{pooler.Evidence}",
+                $"start PgBouncer and its controller at {pooler.Keeper}, or use -Force to continue without this pooler",
+                Reason.PoolerUnreachable);
         }
 
         if (pooler.State is PoolerState.Paused or PoolerState.Pausing)
         {
             return new("PoolerActive", forced || request.HeldLockKey is not null ? CheckStatus.Warning : CheckStatus.Failed,
-                $"pooler {pooler.Name} is {pooler.State} already: {pooler.Evidence}",
-                $"resume it with Resume-PgPooler {pooler.Name}, or wait for its pause to expire", Reason.PreflightFailed);
+                $"pooler {pooler.Name} is already {pooler.State}: {pooler.Evidence}",
+                $"run Resume-PgPooler {pooler.Name}, or wait for the pause to expire", Reason.PreflightFailed);
         }
 
         if (pooler.Obstacle is { } obstacle)
         {
             return new("PoolerPausable", forced || request.Force ? CheckStatus.Warning : CheckStatus.Failed,
                 $"pooler {pooler.Name} cannot be paused: {obstacle}",
-                "do that first, or go on by -Force: its clients are not held back then, and see errors", Reason.PreflightFailed);
+                "fix that first, or use -Force to continue without pausing this pooler (its clients will see errors)",
+                Reason.PreflightFailed);
         }
 
         if (pooler.IsPgcm)
         {
             return new("PoolerUnseen", CheckStatus.Warning,
-                $"pooler {pooler.Name} is kept by pgsql-cluster-manager's agent: it is paused and resumed, but whether it is paused "
-                    + $"already, where it leads and how it pools cannot be seen",
-                $"see to it that pgcm's proxy runs beside it, or start pgcluster supervise and pgcluster proxy there instead");
+                $"pooler {pooler.Name} is controlled by the pgsql-cluster-manager agent, which can pause and resume it "
+                    + "but does not report its state, server or pool mode",
+                "make sure that pgcm proxy runs on that host, or run pgcluster supervise and pgcluster proxy there instead");
         }
 
         var expected = primary is null ? null : string.Create(CultureInfo.InvariantCulture, $"{primary.Node.Host}:{primary.Node.Port}");
 
-        // One that has only "*" names no database before its first client: where its proxy has led it counts.
+        // A pooler with only a "*" entry lists no database until its first client connects, so use the address that its proxy has set.
         var pointsTo = pooler.PointsTo ?? observed.Proxy?.Address;
         if (!forced && pointsTo != expected)
         {
             return new("PoolerLeadsToPrimary", CheckStatus.Failed,
-                $"pooler {pooler.Name} leads to {pointsTo ?? "nowhere"}, the primary is {expected}",
-                $"see why the proxy of {pooler.Name} does not follow", Reason.PreflightFailed);
+                $"pooler {pooler.Name} points to {pointsTo ?? "no server"}, but the primary is {expected}",
+                $"check the proxy log of {pooler.Name} to see why the pooler was not repointed", Reason.PreflightFailed);
         }
 
         return pooler.PoolMode?.Contains("session", StringComparison.Ordinal) == true
             ? new("PoolMode", request.BlockerPolicy == BlockerPolicy.Abort && pooler.Clients > 0 ? CheckStatus.Failed : CheckStatus.Warning,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"pooler {pooler.Name} pools sessions and has {pooler.Clients} clients: its pause waits until they disconnect"),
+                    $"pooler {pooler.Name} uses session pooling, so the pause waits until its {pooler.Clients} clients disconnect"),
                 "use transaction pooling, or disconnect the clients", Reason.BlockedBySessions)
             : new("PoolerReady", CheckStatus.Passed,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"pooler {pooler.Name} serves {pooler.Clients} clients by {pooler.PoolMode} from {pointsTo}"));
+                    $"pooler {pooler.Name} points to {pointsTo} and has {pooler.Clients} clients (pool_mode {pooler.PoolMode})"));
     }
 
-    /// <summary>True for a pooler that does not answer and that the failover may do without: its host may be lost or off.</summary>
-    private static bool IsLeftOut(ClusterView view, PoolerInfo pooler, FailoverRequest request) =>
+    /// <summary>True for an unreachable pooler that the failover may skip, because its host may be down or powered off.</summary>
+    private static bool CanSkip(ClusterView view, PoolerInfo pooler, FailoverRequest request) =>
         pooler.State == PoolerState.Unreachable && (request.Force || OutOfService(view, pooler.Node).Length > 0);
 
-    /// <summary>By whom a node was taken out of service, as an insertion; empty while it is in service, or for none.</summary>
+    /// <summary>The node's suspension as a parenthetical clause; empty when the node is in service or null.</summary>
     private static string OutOfService(ClusterView view, string? node) =>
         view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.Suspended is { } suspended ? $", {suspended}," : "";
 
-    /// <summary>A cluster that its clients have left can still be failed over, and its poolers are then nothing to it.</summary>
+    /// <summary>After a database move to another cluster, this cluster can still fail over, but must not touch the poolers.</summary>
     internal static IEnumerable<PoolerObservation> PoolersInUse(ClusterView view) =>
         view.Redirect is { LeadsAway: true } ? [] : view.Poolers;
 
@@ -168,30 +174,30 @@ internal static class FailoverChecks
         {
             yield return redirect.InForce is { InCluster: false } away
                 ? new("ClientsElsewhere", CheckStatus.Warning,
-                    $"switchover {away.RunId} has moved the clients of {away.SourceDatabase} to {away}: "
-                    + "the poolers stay as they are, and this moves a primary that clients do not use",
-                    "see whether it is the other database that has to be moved")
+                    $"database move {away.RunId} has moved the clients of {away.SourceDatabase} to {away}, "
+                        + "so this failover does not change the poolers or the server that they point to",
+                    "check whether you meant to fail over the other cluster")
                 : new("SwitchoverPending", CheckStatus.Warning,
-                    $"switchover {redirect.RunId} of {redirect.SourceDatabase} to {redirect} is announced and not done",
-                    "see whether it still runs: the agent of the primary settles one that nobody goes on with");
+                    $"database move {redirect.RunId} of {redirect.SourceDatabase} to {redirect} has not finished its cutover",
+                    "check with Get-PgSwitchover whether it is still running; the primary's agent resolves an abandoned cutover");
         }
     }
 
-    /// <summary>Whether each pooler would follow: its clients are held up until it does.</summary>
+    /// <summary>Checks that each pooler can be repointed. Its clients stay paused until it is.</summary>
     internal static IEnumerable<PreflightCheck> Proxies(ClusterView view, bool forced, FailoverRequest request) =>
         PoolersInUse(view).Where(p => !p.Pooler.IsPgcm).SelectMany(p => p switch
         {
             { Proxy: null } =>
             [
                 new PreflightCheck(
-                    "ProxyAlive", forced || IsLeftOut(view, p.Pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
-                    $"no proxy tracks the primary for pooler {p.Name}",
+                    "ProxyAlive", forced || CanSkip(view, p.Pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
+                    $"no proxy is running for pooler {p.Name}, so it cannot be repointed",
                     $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)
             ],
             { Proxy: { } proxy } when (proxy.Mistake ?? proxy.Error) is { } why =>
                 [new PreflightCheck("PoolerFollows", forced || request.Force ? CheckStatus.Warning : CheckStatus.Failed,
-                    $"pooler {p.Name} would not lead to the new primary: {why}",
-                    "correct this first: its proxy looks again every second. -Force goes on, and lets the clients of this pooler wait",
+                    $"pooler {p.Name} cannot be repointed to a new primary: {why}",
+                    "fix that first (the proxy retries every second), or use -Force to continue and leave this pooler's clients waiting",
                     Reason.InvalidConfiguration)],
             _ => Enumerable.Empty<PreflightCheck>(),
         });

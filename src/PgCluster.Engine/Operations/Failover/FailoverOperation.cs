@@ -8,21 +8,21 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// What every failover does around the move itself: it looks once more, pauses the poolers and leads them to the new primary.
+/// The steps that all failovers share: recheck the cluster, pause the poolers, repoint them to the new primary and resume them.
 /// Each <see cref="IClusterManager"/> has a subclass with its list of steps.
 /// </summary>
 internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest request)
     : ClusterOperation(cluster, request.Why, request.Actor)
 {
-    // The poolers that lead to the target; false for one that somebody else has paused.
+    // The poolers that point to the target. The value is false for a pooler that another caller has paused.
     private readonly ConcurrentDictionary<string, bool> _resumed = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, PgClusterException> _failedResumes = new(StringComparer.Ordinal);
 
-    // Everything between the first pause and the promotion shares one deadline, which lies before the pauses expire: else clients would
-    // be let through to a primary that is gone.
+    // All steps from the pause to the promotion share one deadline. It is earlier than the expiry of the pauses, because an expired pause
+    // would send clients to a stopped primary.
     private CancellationTokenSource? _deadline;
     private PoolerGroup? _poolers;
-    private string[] _toLead = [];
+    private string[] _toRepoint = [];
     private string[] _toPause = [];
     private IReadOnlyList<string> _notPaused = [];
     private long _pausedAt;
@@ -42,7 +42,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     protected PostgresShutdown? Shutdown { get; set; }
 
-    /// <summary>What is left of the pause.</summary>
+    /// <summary>The time until the pause expires.</summary>
     protected TimeSpan PauseLeft => Options.PauseExpiry - (_pausedAt == 0 ? TimeSpan.Zero : Time.GetElapsedTime(_pausedAt));
 
     protected override string Purpose => $"failover to {Plan.To}";
@@ -51,7 +51,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     private PoolerTarget Destination => new(new PrimaryAddress(Target.Host, Target.Port));
 
-    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck comes first");
+    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck step has not run yet");
 
     public static FailoverOperation For(ClusterScope cluster, FailoverRequest request, IReadOnlyList<string>? certificate = null)
     {
@@ -66,33 +66,36 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     public OperationPlan Decide(ClusterView view)
     {
         _areClientsElsewhere = view.Redirect is { LeadsAway: true };
-        _toLead = [.. FailoverChecks.PoolersInUse(view).Where(p => p.Pooler.State != PoolerState.Unreachable).Select(p => p.Name)];
+        _toRepoint = [.. FailoverChecks.PoolersInUse(view).Where(p => p.Pooler.State != PoolerState.Unreachable).Select(p => p.Name)];
         _toPause = [.. FailoverChecks.PoolersInUse(view).Where(p => p.IsToPause).Select(p => p.Name)];
-        var judged = DataLossCheck.Restrict(Cluster.Manager.AssessFailover(view, request, Options), Config, Certificate);
-        return MakePlan(judged, () => AddSteps(view, Plan.To!));
+        var assessed = DataLossCheck.Restrict(Cluster.Manager.AssessFailover(view, request, Options), Config, Certificate);
+        return MakePlan(assessed, () => AddSteps(view, Plan.To!));
     }
 
     protected abstract void AddSteps(ClusterView view, string target);
 
     protected void RecheckStep(StepAction recheckNodes) =>
-        Step("recheck", "look once more whether the cluster is as this plan found it", null, Options.HealthCheckTimeout, Guarded(async ct =>
+        Step("recheck", "verify that the cluster has not changed since planning", null, Options.HealthCheckTimeout, Guarded(async ct =>
         {
             await RecheckAsync(ct);
             return await recheckNodes(ct);
         }));
 
     protected void PauseStep() =>
-        Step(StepNames.Pause, "pause every pooler: clients wait", _toPause, Options.PauseTimeout + TimeSpan.FromSeconds(1),
-            Guarded(ct => PauseAsync(_toPause, ct)), undo: ("resume them", ct => ResumeAsync(_toPause, ct)));
+        Step(StepNames.Pause, "pause the poolers (clients wait)", _toPause, Options.PauseTimeout + TimeSpan.FromSeconds(1),
+            Guarded(ct => PauseAsync(_toPause, ct)), undo: ("resume the poolers", ct => ResumeAsync(_toPause, ct)));
 
     protected void ResumeSteps()
     {
         Step(
-            "repoint", $"wait until every pooler leads to {Plan.To}", _toLead, Options.ResumeTimeout,
-            ct => LeadAsync(_toLead, isLast: false, ct));
-        Step(StepNames.Resume, "resume every pooler", _toPause, Options.PauseExpiry, ct => ServeAsync(_toPause, ct), triesAgain: true);
+            "repoint", $"wait until every pooler points to {Plan.To}", _toRepoint, Options.ResumeTimeout,
+            ct => RepointAndResumeAsync(_toRepoint, isLast: false, ct));
         Step(
-            "publish", $"confirm that etcd names {Plan.To}", null, Options.FollowTimeout, ct => ConfirmPublishedAsync(Target, ct),
+            StepNames.Resume, "resume the poolers", _toPause, Options.PauseExpiry, ct => ResumeRemainingAsync(_toPause, ct),
+            triesAgain: true);
+        Step(
+            "publish", $"confirm that etcd lists {Plan.To} as the primary", null, Options.FollowTimeout,
+            ct => ConfirmPublishedAsync(Target, ct),
             triesAgain: true);
     }
 
@@ -104,7 +107,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         return report with { NewPrimary = Primary, Timeline = Promotion?.Timeline ?? 0, SwitchLsn = Shutdown?.CheckpointLsn.ToString() };
     }
 
-    /// <summary>Also ends a step when the shared deadline is over.</summary>
+    /// <summary>Also fails the step when the shared deadline passes.</summary>
     protected override StepAction Guarded(StepAction step) => base.Guarded(async cancellationToken =>
     {
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline!.Token);
@@ -121,8 +124,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
                 Reason.StepTimeout,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{(Options.PauseTimeout + Options.MigrateTimeout).TotalSeconds:0.###} s (pause_timeout + migrate_timeout) after the "
-                        + $"pause began there is no new primary"),
+                    $"no new primary was promoted within {(Options.PauseTimeout + Options.MigrateTimeout).TotalSeconds:0.###} s "
+                        + $"of the pause (failover.pause_timeout + failover.migrate_timeout)"),
                 e)
             {
                 IsUndoSafe = !hasBegun,
@@ -135,23 +138,22 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         (Promotion, Primary) = (promotion, Plan.To);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"timeline {promotion.Timeline}, writable after {promotion.PromotedMs:0} ms, published after {promotion.PublishedMs:0.0} ms "
-                + $"more");
+            $"timeline {promotion.Timeline}, writable after {promotion.PromotedMs:0} ms, published {promotion.PublishedMs:0.0} ms later");
     }
 
     /// <summary>
-    /// Waits until the store names that node, and every pooler of the plan leads to it: whoever is the primary when a move is undone.
+    /// Waits until etcd lists the node and every pooler of the plan points to it. An undo uses this for the node that ends up as primary.
     /// </summary>
     protected async Task<string> LeadToAsync(NodeConfig node, CancellationToken cancellationToken)
     {
         await ConfirmPublishedAsync(node, cancellationToken);
-        return _toLead.Length > 0
-            ? await RepointAsync(_toLead, node, cancellationToken)
-            : $"the store names {node.Name}";
+        return _toRepoint.Length > 0
+            ? await RepointAsync(_toRepoint, node, cancellationToken)
+            : $"etcd lists {node.Name} as the primary";
     }
 
     /// <summary>
-    /// Refuses a plan that was made before the primary was published anew, or before the clients were led elsewhere or back.
+    /// Refuses a stale plan: one that was built before the primary was published again, or before a database move redirected the clients.
     /// </summary>
     private async Task RecheckAsync(CancellationToken cancellationToken)
     {
@@ -159,25 +161,25 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         if ((published?.ModRevision ?? 0) != Plan.Revision)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"the primary was published anew (now {published?.Value ?? "nobody"}) after the plan was made");
+                Reason.PlanStale, $"the primary's address in etcd was rewritten after planning (now {published?.Value ?? "none"})");
         }
 
-        // The plan pauses and re-points poolers exactly when they lead to this cluster.
+        // The plan pauses and repoints the poolers only if they point to this cluster.
         var redirect = await Store.GetRedirectAsync(cancellationToken);
         if ((redirect is { LeadsAway: true }) != _areClientsElsewhere)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"the clients were led to {redirect?.ToString() ?? "the primary"} after the plan was made");
+                Reason.PlanStale, $"the poolers were repointed to {redirect?.ToString() ?? "the primary"} after planning");
         }
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
 
-        // The clients of a forced failover have lost their primary already.
+        // In a forced failover the clients have already lost their primary.
         if (redirect is not { LeadsAway: true } && !Plan.Forced)
         {
-            using var soon = new TimeLimit(Options.HealthCheckTimeout / 4, Time, cancellationToken);
+            using var prepareTimeout = new TimeLimit(Options.HealthCheckTimeout / 4, Time, cancellationToken);
             await Task.WhenAll(
-                _poolers.PreparePauseAsync(_toPause, soon.Token),
+                _poolers.PreparePauseAsync(_toPause, prepareTimeout.Token),
                 _poolers.RefuseUnplannedAsync(_toPause, Options, Time, cancellationToken));
         }
     }
@@ -186,17 +188,17 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     {
         _pausedAt = Time.GetTimestamp();
         _deadline!.CancelAfter(Options.PauseTimeout + Options.MigrateTimeout);
-        var pauses = string.Create(CultureInfo.InvariantCulture, $"poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most");
+        var pauses = string.Create(CultureInfo.InvariantCulture, $"poolers paused for at most {Options.PauseExpiry.TotalSeconds:0.###} s");
         if (Plan.Forced)
         {
             _notPaused = await Poolers.TryPauseAsync(poolers, Plan.Id, Actor, Options, cancellationToken);
             return $"{poolers.Length - _notPaused.Count} {pauses}"
-                + string.Concat(_notPaused.Select(name => $"; {name} is not paused, because transactions wait for {Plan.From}"));
+                + string.Concat(_notPaused.Select(name => $"; {name} was not paused because its transactions still wait for {Plan.From}"));
         }
 
-        using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var pauseDone = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var terminate = request.BlockerPolicy == BlockerPolicy.Terminate
-            ? TerminateBlockersAsync(over.Token, cancellationToken)
+            ? TerminateBlockersAsync(pauseDone.Token, cancellationToken)
             : Task.FromResult(0);
         try
         {
@@ -204,17 +206,18 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         }
         finally
         {
-            await over.CancelAsync();
+            await pauseDone.CancelAsync();
         }
 
         var terminated = await terminate;
         return $"{poolers.Length} {pauses}{(terminated > 0 ? $"; {terminated} sessions terminated" : "")}";
     }
 
-    /// <summary>Terminates what is still open after half of the pause's time, and says how many sessions that were.</summary>
-    /// <param name="paused">Ends the wait: every pooler was paused before it came to that.</param>
+    /// <summary>Terminates the transactions that are still open after half of failover.pause_timeout, and returns their number.</summary>
+    /// <param name="paused">Cancels the wait when every pooler is paused before then.</param>
     /// <param name="cancellationToken">
-    /// Ends the call too; the pause, whose end the first session's death may be, does not, or the count would be lost.
+    /// Cancels the termination. <paramref name="paused"/> must not: the first terminated session may complete the pause, and the count
+    /// would be lost.
     /// </param>
     private async Task<int> TerminateBlockersAsync(CancellationToken paused, CancellationToken cancellationToken)
     {
@@ -231,7 +234,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         }
         catch (PgClusterException e) when (e.Reason == Reason.ForeignAgent)
         {
-            // The plan has said that nobody sees them.
+            // The plan has already warned that this agent cannot list sessions.
             return 0;
         }
 
@@ -242,29 +245,29 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         SincePaused(await Poolers.ResumeAsync(poolers, Plan.Id, cancellationToken));
 
     /// <summary>
-    /// Waits until each pooler leads to the target, and resumes it then, none before: its clients would meet a primary that is gone. Nobody
-    /// waits for one that is late.
+    /// Resumes each pooler as soon as it points to the target. Resuming earlier would send its clients to the stopped primary. A slow
+    /// pooler does not delay the others.
     /// </summary>
-    private async Task<string> LeadAsync(string[] poolers, bool isLast, CancellationToken cancellationToken)
+    private async Task<string> RepointAndResumeAsync(string[] poolers, bool isLast, CancellationToken cancellationToken)
     {
-        var unseen = new ConcurrentBag<string>();
+        var unconfirmed = new ConcurrentBag<string>();
         var began = Time.GetTimestamp();
         await AtOnce.EachAsync([.. poolers.Where(name => !_resumed.ContainsKey(name))], async name =>
         {
-            var isLed = false;
+            var isRepointed = false;
             try
             {
                 if (!await Poolers.Keeper(name).ConfirmTargetAsync(Destination, cancellationToken))
                 {
-                    unseen.Add(name);
+                    unconfirmed.Add(name);
                 }
 
-                isLed = true;
+                isRepointed = true;
                 _resumed[name] = await Poolers.ResumeAsync(name, Plan.Id, cancellationToken);
             }
-            catch (PgClusterException e) when (isLed)
+            catch (PgClusterException e) when (isRepointed)
             {
-                // It leads to the target: the next step, if there is one, asks it again to go on.
+                // The pooler points to the target. The next step, if there is one, retries the resume.
                 _failedResumes[name] = e;
                 if (isLast)
                 {
@@ -272,45 +275,45 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
                 }
             }
             catch (OperationCanceledException e)
-                when (cancellationToken.IsCancellationRequested && (isLed || _failedResumes.ContainsKey(name)))
+                when (cancellationToken.IsCancellationRequested && (isRepointed || _failedResumes.ContainsKey(name)))
             {
                 throw _failedResumes.GetValueOrDefault(name)
-                    ?? new PgClusterException(Reason.StepTimeout, $"the pooler leads to {Target.Name}, but was not resumed in time", e);
+                    ?? new PgClusterException(Reason.StepTimeout, $"the pooler points to {Target.Name}, but was not resumed in time", e);
             }
             catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested)
             {
                 var waited = Time.GetElapsedTime(began).TotalSeconds;
-                var why = await WhyLateAsync(name);
+                var why = await ExplainDelayAsync(name);
                 throw new PgClusterException(
                     Reason.StepTimeout,
-                    string.Create(CultureInfo.InvariantCulture, $"the pooler does not lead to {Target.Name} after {waited:0.#} s: {why}"),
+                    string.Create(CultureInfo.InvariantCulture, $"the pooler does not point to {Target.Name} after {waited:0.#} s: {why}"),
                     e);
             }
         });
-        return Describe(poolers.Length, Target, [.. unseen.Order(StringComparer.Ordinal)]);
+        return Describe(poolers.Length, Target, [.. unconfirmed.Order(StringComparer.Ordinal)]);
     }
 
-    /// <summary>Goes on with the poolers that were late. One that never leads to the target resumes by its expiry.</summary>
-    private async Task<string> ServeAsync(string[] poolers, CancellationToken cancellationToken)
+    /// <summary>Resumes the poolers that were slow. One that never points to the target resumes when its pause expires.</summary>
+    private async Task<string> ResumeRemainingAsync(string[] poolers, CancellationToken cancellationToken)
     {
-        await LeadAsync(poolers, isLast: true, cancellationToken);
-        var served = SincePaused(PoolerGroup.Describe(poolers.Length, [.. poolers.Where(name => !_resumed[name])]));
+        await RepointAndResumeAsync(poolers, isLast: true, cancellationToken);
+        var detail = SincePaused(PoolerGroup.Describe(poolers.Length, [.. poolers.Where(name => !_resumed[name])]));
         await AtOnce.EachAsync(_notPaused, name => Poolers.Keeper(name).DropStraysAsync(Destination, cancellationToken));
-        return served;
+        return detail;
     }
 
     private string SincePaused(string what) =>
         string.Create(
             CultureInfo.InvariantCulture, $"{what}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
 
-    /// <summary>What a pooler's proxy says of it.</summary>
-    private async Task<string> WhyLateAsync(string pooler)
+    /// <summary>Returns the proxy's explanation of why its pooler has not been repointed.</summary>
+    private async Task<string> ExplainDelayAsync(string pooler)
     {
-        using var budget = new CancellationTokenSource(Config.Etcd.Timeout, Time);
+        using var timeout = new CancellationTokenSource(Config.Etcd.Timeout, Time);
         try
         {
-            var report = ProxyReport.FromJson((await Store.GetAsync(StoreKeys.Proxies + pooler, budget.Token))?.Value ?? "");
-            return report is null ? "it has no proxy" : report.Mistake ?? report.Error ?? "see the log of its proxy";
+            var report = ProxyReport.FromJson((await Store.GetAsync(StoreKeys.Proxies + pooler, timeout.Token))?.Value ?? "");
+            return report is null ? "its proxy is not running" : report.Mistake ?? report.Error ?? "see the log of its proxy";
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -320,15 +323,17 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     private async Task<string> RepointAsync(string[] poolers, NodeConfig node, CancellationToken cancellationToken)
     {
-        var unseen = await Poolers.ConfirmTargetAsync(
+        var unconfirmed = await Poolers.ConfirmTargetAsync(
             poolers, new PoolerTarget(new PrimaryAddress(node.Host, node.Port)), cancellationToken);
-        return Describe(poolers.Length, node, unseen);
+        return Describe(poolers.Length, node, unconfirmed);
     }
 
-    private static string Describe(int poolers, NodeConfig node, IReadOnlyCollection<string> unseen)
+    private static string Describe(int poolers, NodeConfig node, IReadOnlyCollection<string> unconfirmed)
     {
-        var confirmed = $"{poolers - unseen.Count} poolers lead to {node.Name}";
-        return unseen.Count == 0 ? confirmed : $"{confirmed}; of {string.Join(", ", unseen)} pgsql-cluster-manager's agent does not say it";
+        var confirmed = $"{poolers - unconfirmed.Count} poolers point to {node.Name}";
+        return unconfirmed.Count == 0
+            ? confirmed
+            : $"{confirmed}; not confirmed for {string.Join(", ", unconfirmed)} (the pgsql-cluster-manager agent does not report it)";
     }
 
     private async Task<string> ConfirmPublishedAsync(NodeConfig node, CancellationToken cancellationToken)

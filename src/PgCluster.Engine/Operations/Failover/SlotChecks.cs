@@ -41,13 +41,13 @@ internal static class SlotChecks
         }
     }
 
-    /// <summary>Names physical slots of the primary that no agent copies to the standbys.</summary>
+    /// <summary>Warns about physical slots on the primary that the agents do not copy to the standbys.</summary>
     internal static PreflightCheck Undeclared(string primary, IReadOnlyCollection<string> slots) =>
         new("UndeclaredSlots", CheckStatus.Warning,
-            $"these physical slots of {primary} are not declared, so a failover leaves them behind: {WhatStaysBehind.Listed(slots)}",
+            $"these physical slots on {primary} are not declared and would be lost in a failover: {WhatStaysBehind.Listed(slots)}",
             "add them to rejoin.external_slots on every node, or drop them if they are unused");
 
-    /// <summary>Whether a standby has a usable copy of every declared slot.</summary>
+    /// <summary>Checks that a standby has a usable copy of every declared slot.</summary>
     /// <param name="lost">See <see cref="ExternalSlots.LostWith"/>.</param>
     internal static PreflightCheck Declared(string standby, IReadOnlyCollection<string> lost) => lost.Count == 0
         ? new("ExternalSlots", CheckStatus.Passed, $"{standby} retains the WAL of every external slot")
@@ -66,11 +66,11 @@ internal static class SlotChecks
         return new("Slots", request.Force ? CheckStatus.Warning : CheckStatus.Failed,
             $"logical slots of {primary.Name} are not on {next?.Name ?? "a standby"} and would be lost: {WhatStaysBehind.Listed(lost)}",
             LogicalSlots.CanBeCopied(server)
-                ? "wait until it has copied them, for which their consumers have to read on: Test-PgCluster says how far that is. "
-                    + "Or drop them, or accept their loss by -Force"
+                ? "let their consumers advance until the standby has synchronized the slots (see Test-PgCluster), "
+                    + "drop the slots, or use -Force to accept their loss"
                 : string.Create(
                     CultureInfo.InvariantCulture,
-                    $"drop them, or accept their loss by -Force and have their consumers begin anew: "
-                        + $"standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
+                    $"drop the slots, or use -Force and resynchronize their consumers afterwards; "
+                        + $"standbys synchronize logical slots only in PostgreSQL {LogicalSlots.FirstVersion} and later"));
     }
 }

@@ -3,7 +3,7 @@ using PgCluster.Engine.Rules;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Compares the synchronous_standby_names that a standby would have as the primary with that of the present primary.</summary>
+/// <summary>Compares the synchronous_standby_names that a standby would use after its promotion with the current primary's.</summary>
 internal static class TargetSynchronousCheck
 {
     private const string Name = "TargetSynchronous";
@@ -24,19 +24,20 @@ internal static class TargetSynchronousCheck
         var wanted = (present.Count > 0 ? present : next) is var model && model.Count <= others.Length
             ? new SynchronousList(model.Method, model.Count, others)
             : new SynchronousList(model.Method, others.Length, others);
-        var remedy = $"on {target}: ALTER SYSTEM SET synchronous_standby_names = '{wanted.Text}'; SELECT pg_reload_conf()";
+        var remedy = $"on {target}, run ALTER SYSTEM SET synchronous_standby_names = '{wanted.Text}'; SELECT pg_reload_conf()";
         var setting = $"synchronous_standby_names of {target} is '{targetList}'";
         if (next.Count == 0)
         {
             return new(Name, CheckStatus.Warning,
-                $"synchronous_standby_names of {target} is empty; at a promotion its agent derives one from the primary's '{primaryList}'",
+                $"synchronous_standby_names of {target} is empty; on promotion, its agent derives a value from the primary's "
+                    + $"'{primaryList}'",
                 remedy);
         }
 
         if (others.Count(n => next.Names(n) || next.Names("*")) < next.Count)
         {
             return new(Name, CheckStatus.Failed,
-                $"{setting}, which names too few of the other nodes: commits would hang after its promotion", remedy,
+                $"{setting}, which lists too few of the other nodes: commits would hang after its promotion", remedy,
                 Reason.TargetNotEligible);
         }
 

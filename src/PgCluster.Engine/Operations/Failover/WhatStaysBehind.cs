@@ -3,14 +3,14 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>What does not go along when another node becomes the primary, or would be wrong there: said before, by name.</summary>
+/// <summary>Finds what a failover would lose or break: slots, unlogged tables, collations and settings of the target.</summary>
 internal static class WhatStaysBehind
 {
-    private const int Named = 10;
+    private const int MaxListed = 10;
 
     /// <summary>The checks of a planned failover.</summary>
     /// <param name="primary">The primary.</param>
-    /// <param name="target">Who is to take over; null when nobody may.</param>
+    /// <param name="target">The node to promote; null when no node is eligible.</param>
     internal static IEnumerable<PreflightCheck> Checks(ClusterView view, NodeObservation primary, string? target, FailoverRequest request)
     {
         foreach (var slots in SlotChecks.Run(view, primary, view.Nodes.FirstOrDefault(n => n.Name == target), request))
@@ -44,14 +44,15 @@ internal static class WhatStaysBehind
         const string Name = "UnloggedTables";
         if (tables.Names.Count > 0)
         {
-            yield return new(Name, CheckStatus.Warning, $"unlogged tables are on {primary} only and will be empty: {Listed(tables.Names)}",
-                "keep what is in them elsewhere, or ALTER TABLE … SET LOGGED, which writes each table anew");
+            yield return new(Name, CheckStatus.Warning,
+                $"these unlogged tables exist only on {primary} and will be empty after the failover: {Listed(tables.Names)}",
+                "save their rows elsewhere, or run ALTER TABLE … SET LOGGED, which rewrites the table");
         }
 
         if (tables.Unread.Count > 0)
         {
             yield return new(Name, CheckStatus.Warning, $"unlogged tables were not checked in {Listed(tables.Unread)}",
-                "try again, or look for relpersistence = 'u' in pg_class: a failover empties those tables");
+                "try again, or search pg_class for relpersistence = 'u'; a failover empties those tables");
         }
         else if (tables.Names.Count == 0)
         {
@@ -59,16 +60,16 @@ internal static class WhatStaysBehind
         }
     }
 
-    /// <summary>Whether a node sorts text otherwise than its databases were built; null when it does not.</summary>
+    /// <summary>A failed check when a node's collation versions differ from those recorded in its databases; otherwise null.</summary>
     internal static PreflightCheck? Collations(NodeObservation node) => node.Postgres is { OtherCollations: { Count: > 0 } databases }
         ? new("Collations", CheckStatus.Failed,
-            $"the operating system of {node.Name} sorts text otherwise than the one that {Listed(databases)} was built on: "
-                + $"indexes on text miss rows there, and unique ones let duplicates in",
-            "give all nodes the same release of the system; after a change REINDEX on the primary, then ALTER DATABASE … REFRESH "
-                + "COLLATION VERSION",
+            $"the collation version of the operating system on {node.Name} differs from the one recorded for {Listed(databases)}: "
+                + "text indexes can miss rows there, and unique indexes can admit duplicates",
+            "use the same operating system release on all nodes; after changing it, run REINDEX on the primary, then "
+                + "ALTER DATABASE … REFRESH COLLATION VERSION",
             Reason.TargetNotEligible)
         : null;
 
-    internal static string Listed(IReadOnlyCollection<string> names) => string.Join(", ", names.Take(Named))
-        + (names.Count > Named ? string.Create(CultureInfo.InvariantCulture, $" and {names.Count - Named} more") : "");
+    internal static string Listed(IReadOnlyCollection<string> names) => string.Join(", ", names.Take(MaxListed))
+        + (names.Count > MaxListed ? string.Create(CultureInfo.InvariantCulture, $" and {names.Count - MaxListed} more") : "");
 }

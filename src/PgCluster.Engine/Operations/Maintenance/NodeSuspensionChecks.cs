@@ -12,7 +12,7 @@ internal static class NodeSuspensionChecks
         var node = view.Nodes.FirstOrDefault(n => n.Name == request.Node);
         if (request.HandsOver && node is not null && view.Nodes.Count == 1)
         {
-            var alone = $"{request.Node} is the only node: there is nobody to hand over to, and nothing to do before it is stopped";
+            var alone = $"{request.Node} is the only node, so there is nothing to drain before it is stopped";
             return view.Judged(OperationKinds.Handover, [new("AnotherNode", CheckStatus.Passed, alone)]) with { Node = request.Node };
         }
 
@@ -37,7 +37,7 @@ internal static class NodeSuspensionChecks
         HeldLockKey = heldLockKey,
         Force = request.ServerStops,
         BlockerPolicy = request.ServerStops ? BlockerPolicy.Terminate : BlockerPolicy.Wait,
-        Why = $"{request.Node} {(request.HandsOver ? "hands over" : "is drained")}: {request.Why}",
+        Why = $"{request.Node} is being drained: {request.Why}",
         Actor = request.Actor,
     };
 
@@ -46,26 +46,28 @@ internal static class NodeSuspensionChecks
     {
         if (request.Drain && node.Postgres is null)
         {
-            yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not answer: {node.Node.Evidence}",
-                "start it, or leave -Drain out: only the agent can see the sessions", Reason.AgentUnreachable);
+            yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not respond: {node.Node.Evidence}",
+                "start the agent, or omit -Drain; only the agent can list the sessions", Reason.AgentUnreachable);
         }
 
         if (!config.Manager.Has(ManagerCapability.ReplicationControl) && request.HandsOver)
         {
-            yield return new("RolesAreOurs", CheckStatus.Failed, $"{config.Manager} manages this cluster: there are no roles to hand over",
-                "Suspend-PgClusterNode -Drain takes the node out of service", Reason.NotSupportedHere);
+            yield return new("RolesAreOurs", CheckStatus.Failed,
+                $"{config.Manager} manages this cluster, so there are no replication roles to transfer",
+                "run Suspend-PgClusterNode -Drain to take the node out of service", Reason.NotSupportedHere);
         }
 
         if (config.Manager.Has(ManagerCapability.StopsSuspendedNodes) && node.Name == primary)
         {
             yield return new("Primary", CheckStatus.Failed, $"{node.Name} is the primary, and {config.Manager} would stop its server",
-                "-Drain moves the primary first", Reason.NodeNeeded);
+                "use -Drain to move the primary first", Reason.NodeNeeded);
             yield break;
         }
 
         if (node.Name == primary)
         {
-            yield return new("Primary", CheckStatus.Warning, $"{node.Name} is the primary, and stays it", "-Drain moves the primary first");
+            yield return new(
+                "Primary", CheckStatus.Warning, $"{node.Name} is the primary and will remain so", "use -Drain to move the primary first");
             yield break;
         }
 
@@ -74,8 +76,8 @@ internal static class NodeSuspensionChecks
             && ListOf(view, primary).Standbys.Contains(node.Name, StringComparer.OrdinalIgnoreCase))
         {
             yield return new("ManualList", CheckStatus.Warning,
-                $"synchronous_standby_names of {primary} names {node.Name}, and is kept by hand (synchronous.mode manual)",
-                "take it out there too: commits may wait for it, and an election may need it");
+                $"synchronous_standby_names of {primary} lists {node.Name}, and is not updated automatically (synchronous.mode is manual)",
+                $"remove {node.Name} from that setting too; otherwise commits may wait for it, and an election may need its vote");
         }
     }
 
@@ -104,13 +106,13 @@ internal static class NodeSuspensionChecks
         ];
         var evidence = string.Create(
             CultureInfo.InvariantCulture,
-            $"commits wait for {needed} standby{(needed == 1 ? "" : "s")} (synchronous.mode "
-                + $"{config.Synchronous.Mode.ToString().ToLowerInvariant()}), and without {node.Name} "
+            $"commits need {needed} synchronous standby{(needed == 1 ? "" : "s")} (synchronous.mode is "
+                + $"{config.Synchronous.Mode.ToString().ToLowerInvariant()}); without {node.Name}, "
                 + $"{(left.Length == 0 ? "none is" : $"{string.Join(", ", left)} {(left.Length == 1 ? "is" : "are")}")} left");
         return left.Length >= needed
             ? new("PolicyHolds", CheckStatus.Passed, evidence)
             : new("PolicyHolds", request.Force || IsRelaxed(request, config) ? CheckStatus.Warning : CheckStatus.Failed, evidence,
-                "bring another standby back first, or let commits wait for fewer by -Force", Reason.NodeNeeded);
+                "restore another standby first, or use -Force to continue with fewer synchronous standbys", Reason.NodeNeeded);
     }
 
     /// <summary>Who leaves may leave: where commits go on with fewer standbys when one is lost, they do when one hands over.</summary>

@@ -40,8 +40,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         var node = request.Node;
         LockStep();
         Step("suspend",
-            $"take {node} out of service{(request.Length is { } length ? $" for {length:c}" : "")}: never promoted, not read from",
-            [node], Options.HealthCheckTimeout, Guarded(SuspendAsync), undo: ("put it back", PutBackAsync));
+            $"take {node} out of service{(request.Length is { } length ? $" for {length:c}" : "")} (no promotion, no reads)",
+            [node], Options.HealthCheckTimeout, Guarded(SuspendAsync), undo: ("return the node to service", PutBackAsync));
         if (Plan.To is not null)
         {
             var budget = Options.LockTimeout + Options.PauseTimeout + Options.MigrateTimeout + (Options.FollowTimeout * 2)
@@ -52,14 +52,14 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         if (Config.Synchronous.Mode != SynchronousMode.Manual && request.HandsOver)
         {
             Step(
-                "role", $"wait until another node has the role of {node}, and it is a spare", [node], Options.FollowTimeout,
+                "role", $"wait until {node} is a Spare and another node has its replication role", [node], Options.FollowTimeout,
                 Guarded(WaitUntilSpareAsync));
         }
 
         if (Config.Synchronous.Mode != SynchronousMode.Manual && node != (Plan.To ?? Plan.From))
         {
             Step(
-                "synchronous", $"wait until no commit waits for {node} any more", [node], Options.FollowTimeout,
+                "synchronous", $"wait until {node} is no longer a synchronous standby", [node], Options.FollowTimeout,
                 Guarded(WaitUntilUnneededAsync));
         }
 
@@ -67,7 +67,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         {
             Step("drain", string.Create(
                 CultureInfo.InvariantCulture,
-                $"wait until no client session is left on {node}, {request.DrainTimeout.TotalSeconds:0.###} s at most"),
+                $"wait up to {request.DrainTimeout.TotalSeconds:0.###} s until no client session is left on {node}"),
                 [node], request.DrainTimeout + Options.HealthCheckTimeout, Guarded(DrainAsync));
         }
 
@@ -88,8 +88,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                 ErrorReason = Reason.StepTimeout,
                 Error = string.Create(
                     CultureInfo.InvariantCulture,
-                    $"it was not done within {request.Limit!.Value.TotalSeconds:0.###} s ({report.Error}); "
-                        + $"{request.Node} is in service as before"),
+                    $"the operation did not finish within {request.Limit!.Value.TotalSeconds:0.###} s ({report.Error}); "
+                        + $"{request.Node} remains in service"),
             };
         }
 
@@ -115,7 +115,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         if (now.From != Plan.From)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"{now.From ?? "nobody"} is the primary now, the plan was made when it was {Plan.From ?? "nobody"}")
+                Reason.PlanStale, $"the primary changed from {Plan.From ?? "none"} to {now.From ?? "none"} after planning")
             {
                 Target = request.Node
             };
@@ -143,11 +143,11 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         if (_before is { } before && (before.Until is null || before.Until > Time.GetUtcNow() + TimeSpan.FromSeconds(1)))
         {
             await NodeSuspensions.PutAsync(Store, before, before.Until - Time.GetUtcNow(), cancellationToken);
-            return $"as before: {before}";
+            return $"restored the previous state: {before}";
         }
 
         await NodeSuspensions.DeleteAsync(Store, request.Node, cancellationToken);
-        return "in service again";
+        return "the node is back in service";
     }
 
     private async Task<string> FailOverAsync(CancellationToken cancellationToken)
@@ -165,7 +165,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                 CultureInfo.InvariantCulture,
                 $"{report.NewPrimary} is the primary, clients were paused for {report.PausedSeconds ?? 0:0.000} s; operation {report.Id}")
             : throw new PgClusterException(
-                report.ErrorReason ?? Reason.RolledBack, $"the failover ended {report.Outcome}: {report.Error}; operation {report.Id}")
+                report.ErrorReason ?? Reason.RolledBack,
+                $"the failover did not succeed ({report.Outcome}): {report.Error}; operation {report.Id}")
             {
                 Target = request.Node,
                 Remedy = report.Remedy,
@@ -177,10 +178,10 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     {
         while (true)
         {
-            await RefuseInServiceAsync("another node had its role", cancellationToken);
+            await RefuseInServiceAsync("another node took its replication role", cancellationToken);
             if (await Store.GetRolesAsync(cancellationToken) is { } record && record.Of(request.Node) == MemberRole.Spare)
             {
-                return $"voters are {Those(record, MemberRole.Voter)}, non-voting standbys {Those(record, MemberRole.StandBy)}";
+                return $"synchronous candidates: {Those(record, MemberRole.Voter)}; StandBy nodes: {Those(record, MemberRole.StandBy)}";
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);
@@ -202,7 +203,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             throw new PgClusterException(
                 Reason.PlanStale, string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{request.Node} is in service again, before {before}: {WhyOver()}")) { Target = request.Node };
+                    $"{request.Node} returned to service before {before}: {WhyOver()}")) { Target = request.Node };
         }
     }
 
@@ -215,19 +216,19 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     {
         while (true)
         {
-            await RefuseInServiceAsync("commits had stopped waiting for it", cancellationToken);
+            await RefuseInServiceAsync("it was removed from the synchronous standbys", cancellationToken);
             var policy = await Store.GetSynchronousAsync(cancellationToken);
             if (policy is null || !policy.InForce.Any(Names))
             {
                 return policy is null or { Count: 0 }
-                    ? "commits wait for nobody"
+                    ? "there is no synchronous standby"
                     : string.Create(
                         CultureInfo.InvariantCulture, $"commits wait for {policy.Count} of {string.Join(", ", policy.Standbys)}");
             }
 
             if (policy.Count == 0 && !await IsAnotherStandbyThereAsync(policy.Primary, cancellationToken))
             {
-                return $"commits wait for nobody; beside {policy.Primary} nobody is left who could be elected";
+                return $"there is no synchronous standby, and no node other than {policy.Primary} could be elected";
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);
@@ -242,8 +243,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             .Any(n => n.Name != primary && n.Name != request.Node && n.Node is { Role: NodeRole.Standby, State: NodeState.Running });
 
     private string WhyOver() => request.Length is { } length && Time.GetUtcNow() >= Details!.Until
-        ? string.Create(CultureInfo.InvariantCulture, $"its suspension was for {length.TotalSeconds:0.###} s only; ask for longer")
-        : "somebody has resumed it";
+        ? string.Create(CultureInfo.InvariantCulture, $"its suspension expired after {length.TotalSeconds:0.###} s; use a longer one")
+        : "another caller resumed it";
 
     private async Task<string> DrainAsync(CancellationToken cancellationToken)
     {
@@ -262,7 +263,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                 Details = Details! with { Sessions = sessions ?? [] };
                 return sessions is null
                     ? throw new PgClusterException(
-                        Reason.PostgresUnavailable, $"{request.Node} does not say which sessions are left") { Target = request.Node }
+                        Reason.PostgresUnavailable, $"could not list the remaining sessions on {request.Node}") { Target = request.Node }
                     : string.Create(
                         CultureInfo.InvariantCulture,
                         $"{sessions.Count} sessions are left: "

@@ -37,8 +37,8 @@ internal static class RepairChecks
             decided.Method == RejoinMethod.Impossible
                 ? new(
                     "CanComeBack", CheckStatus.Failed,
-                    $"{request.Node} cannot come back behind {leader} by {request.Method}: {decided.Why}",
-                    "see whether another -Method helps; docs/how-to/recovery.md says what a copy needs")
+                    $"{request.Node} cannot rejoin as a standby of {leader} with method {request.Method}: {decided.Why}",
+                    "try another -Method; docs/how-to/recovery.md lists the requirements of a base backup")
                 : new("CanComeBack", CheckStatus.Passed, $"{decided.Method}: {decided.Why}"),
             .. Limits(view, request.Node),
             .. Waiting(view, request.Node, decided.Method),
@@ -95,20 +95,22 @@ internal static class RepairChecks
         if (leads == node || view.Primary?.Name == node)
         {
             return new(
-                "LeadsNot", CheckStatus.Failed, $"{node} leads",
-                "a node that leads needs no repair; Invoke-PgFailover moves the primary away from it", Reason.NodeNeeded);
+                "LeadsNot", CheckStatus.Failed, $"{node} is the leader",
+                "only a standby can be repaired; run Invoke-PgFailover to move the primary first", Reason.NodeNeeded);
         }
 
-        var leadership = view.Manager.Has(ManagerCapability.Elections) ? "holds the leader's lease" : $"is it for {view.Manager.Kind}";
+        var leadership = view.Manager.Has(ManagerCapability.Elections)
+            ? "holds the leader lease"
+            : $"is the primary according to {view.Manager.Kind}";
         return view.Primary switch
         {
             null => new("Leader", CheckStatus.Failed, "there is no primary that the node could stream from",
                 $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted", Reason.NoPrimary),
             { } primary when leads != primary.Name => new("Leader", CheckStatus.Failed,
-                $"{primary.Name} runs as the primary and {leads ?? "nobody"} {leadership}",
-                "wait until one node does both", Reason.NoPrimary),
+                $"{primary.Name} runs as the primary, but {leads ?? "no node"} {leadership}",
+                "wait until the primary and the leader are the same node", Reason.NoPrimary),
             { } primary => new("Leader", CheckStatus.Passed,
-                string.Create(CultureInfo.InvariantCulture, $"{primary.Name} leads on timeline {primary.Node.Timeline}")),
+                string.Create(CultureInfo.InvariantCulture, $"{primary.Name} is the leader on timeline {primary.Node.Timeline}")),
         };
     }
 
@@ -116,8 +118,8 @@ internal static class RepairChecks
     {
         if (view.Nodes.FirstOrDefault(n => n.Name == node) is { Postgres: null } silent)
         {
-            yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {node} does not answer: {silent.Node.Evidence}",
-                "start pgcluster supervise on the node: it does the work", Reason.AgentUnreachable);
+            yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {node} does not respond: {silent.Node.Evidence}",
+                $"start pgcluster supervise on {node}; the agent performs the repair", Reason.AgentUnreachable);
         }
     }
 
@@ -130,7 +132,7 @@ internal static class RepairChecks
         {
             yield return new(
                 "Limits", CheckStatus.Warning, $"{node} has {string.Join("; ", shortages)}",
-                "its agent raises the setting, or the server would not start as a standby");
+                "the agent will raise the setting, because the standby would not start otherwise");
         }
     }
 
@@ -139,10 +141,10 @@ internal static class RepairChecks
         if (method != RejoinMethod.Follow
             && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.SyncState is SyncState.Sync or SyncState.Quorum)
         {
-            yield return new("Synchronous", CheckStatus.Warning, $"{node} is a synchronous standby, and is away while it is copied",
+            yield return new("Synchronous", CheckStatus.Warning, $"{node} is a synchronous standby and is unavailable during the repair",
                 view.Manager.Has(ManagerCapability.StopsSuspendedNodes)
-                    ? "commits wait for those that are left"
-                    : "commits wait for those that are left; take it out of service first: Suspend-PgClusterNode");
+                    ? "commits will wait for the remaining synchronous standbys"
+                    : "commits will wait for the remaining synchronous standbys; run Suspend-PgClusterNode first");
         }
     }
 }

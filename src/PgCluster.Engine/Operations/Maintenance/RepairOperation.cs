@@ -36,12 +36,12 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         var (name, text, budget) = method switch
         {
             RepairMethod.Rewind =>
-                ("rewind", $"rewind {node} to where {leader} has the same WAL, and let it replicate from there", NoHurry),
-            RepairMethod.Clone => ("clone", $"make a new copy of {leader} that takes the place of the data directory of {node}", NoHurry),
-            _ => ("follow", $"let {node} replicate from {leader}", Options.RestartTimeout + Options.FollowTimeout),
+                ("rewind", $"rewind {node} with pg_rewind and start it as a standby of {leader}", NoHurry),
+            RepairMethod.Clone => ("clone", $"replace the data directory of {node} with a base backup of {leader}", NoHurry),
+            _ => ("follow", $"start {node} as a standby of {leader}", Options.RestartTimeout + Options.FollowTimeout),
         };
         LockStep();
-        Step("recheck", $"look once more whether {leader} leads", null, Options.HealthCheckTimeout, Guarded(RecheckAsync));
+        Step("recheck", $"verify that {leader} is still the leader", null, Options.HealthCheckTimeout, Guarded(RecheckAsync));
         Step(name, text, [node], budget, Guarded(BringBackAsync), lasting: true);
         Step("stream", $"wait until {node} streams from {leader}", [node], Options.FollowTimeout, Guarded(StreamAsync));
     });
@@ -63,8 +63,8 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         {
             throw new PgClusterException(Reason.StepTimeout, string.Create(
                 CultureInfo.InvariantCulture,
-                $"the agent of {request.Node} did not say within {Options.FollowTimeout.TotalSeconds:0.###} s what it takes to "
-                    + $"bring it back")) { Target = request.Node };
+                $"the agent of {request.Node} did not finish inspecting the node within {Options.FollowTimeout.TotalSeconds:0.###} s "
+                    + $"(failover.follow_timeout)")) { Target = request.Node };
         }
     }
 
@@ -77,16 +77,16 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
                 ? string.Create(CultureInfo.InvariantCulture, $"{Details.Upstream} is the primary on timeline {primary.Timeline}")
                 : throw new PgClusterException(
                     Reason.PlanStale,
-                    $"{Details.Upstream} is {primary.Role} and {primary.State} on timeline {primary.Timeline} now, "
-                        + $"the plan is for timeline {Details.UpstreamTimeline}") { Target = Details.Name };
+                    $"{Details.Upstream} is now {primary.Role} and {primary.State} on timeline {primary.Timeline}, "
+                        + $"but the plan is for timeline {Details.UpstreamTimeline}") { Target = Details.Name };
         }
 
         var leader = await Store.GetLeaderAsync(cancellationToken);
         return leader?.Node == Details.Upstream && leader!.Timeline == Details.UpstreamTimeline
-            ? string.Create(CultureInfo.InvariantCulture, $"{leader.Node} leads on timeline {leader.Timeline}")
+            ? string.Create(CultureInfo.InvariantCulture, $"{leader.Node} is the leader on timeline {leader.Timeline}")
             : throw new PgClusterException(
                 Reason.PlanStale,
-                $"{leader?.Node ?? "nobody"} leads now, the plan is for a standby of {Details.Upstream} on timeline "
+                $"{leader?.Node ?? "no node"} is the leader now, but the plan is for a standby of {Details.Upstream} on timeline "
                     + $"{Details.UpstreamTimeline}") { Target = Details.Name };
     }
 
@@ -102,7 +102,7 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             },
             Details.DiscardedBytes, Details.KeepCopy);
         var outcome = await Peers.Node(Details.Name).RejoinAsync(Token, AddressOf(Details.Upstream!), order, cancellationToken);
-        return $"{outcome.Method}: {Details.Why}{(outcome.KeptDirectory is { } kept ? $"; what was discarded is in {kept}" : "")}";
+        return $"{outcome.Method}: {Details.Why}{(outcome.KeptDirectory is { } kept ? $"; the discarded data is kept in {kept}" : "")}";
     }
 
     private async Task<string> StreamAsync(CancellationToken cancellationToken)

@@ -42,18 +42,18 @@ internal static class RestartChecks
     }
 
     private static PreflightCheck Leader(ClusterView view) => view.Primary is { } primary && view.Leader?.Node == primary.Name
-        ? new("Leader", CheckStatus.Passed, $"{primary.Name} leads")
+        ? new("Leader", CheckStatus.Passed, $"{primary.Name} is the leader")
         : new("Leader", CheckStatus.Failed,
-            $"{view.Primary?.Name ?? "nobody"} runs as the only primary and {view.Leader?.Node ?? "nobody"} holds the leader's lease",
-            "wait until one node does both: what is restarted has to find it", Reason.NoPrimary);
+            $"{view.Primary?.Name ?? "no node"} runs as the only primary, and {view.Leader?.Node ?? "no node"} holds the leader lease",
+            "wait until the primary and the leader are the same node; a restarted standby has to reconnect to it", Reason.NoPrimary);
 
     private static PreflightCheck Runs(ClusterView view, NodeObservation node) => node switch
     {
-        { Postgres: null } => new("AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not answer: {node.Node.Evidence}",
-            "start it, or leave this node out", Reason.AgentUnreachable),
+        { Postgres: null } => new("AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not respond: {node.Node.Evidence}",
+            "start the agent, or omit this node", Reason.AgentUnreachable),
         { Node.State: NodeState.Running } => new("Runs", CheckStatus.Passed, $"{node.Name} runs as a {node.Node.Role}"),
         _ => new("Runs", CheckStatus.Failed, $"{node.Name} is {node.Node.State}: {node.Node.Evidence}",
-            $"a node that is not well is not restarted: Repair-PgClusterNode {node.Name}, or leave it out", Reason.PostgresUnavailable),
+            $"only a healthy node can be restarted; run Repair-PgClusterNode {node.Name}, or omit this node", Reason.PostgresUnavailable),
     };
 
     /// <summary>Who is asked for those that wait for a restart has to be told of nodes that cannot say.</summary>
@@ -61,8 +61,8 @@ internal static class RestartChecks
         .Where(n =>
             n.Node.State is not (NodeState.Running or NodeState.NotStreaming) && (request.Nodes is null || request.Nodes.Contains(n.Name)))
         .Select(n => new PreflightCheck(
-            "PendingKnown", CheckStatus.Warning, $"whether {n.Name} waits for a restart is not known: {n.Node.Evidence}",
-            "it reads its settings anew when it starts"));
+            "PendingKnown", CheckStatus.Warning, $"could not check whether {n.Name} has a pending restart: {n.Node.Evidence}",
+            "the server reads its settings when it next starts"));
 
     private static IEnumerable<PreflightCheck> Waiting(ClusterView view, NodeObservation node)
     {
@@ -72,9 +72,9 @@ internal static class RestartChecks
         {
             yield return new("Synchronous", CheckStatus.Warning, string.Create(
                 CultureInfo.InvariantCulture,
-                $"commits wait for {policy.Count} of {string.Join(", ", synchronous.Select(n => n.Name))}: "
-                    + $"they wait while {node.Name} restarts"),
-                "bring another synchronous standby back first");
+                $"commits need {policy.Count} of {string.Join(", ", synchronous.Select(n => n.Name))}, "
+                    + $"so they will block while {node.Name} restarts"),
+                "restore another synchronous standby first");
         }
     }
 

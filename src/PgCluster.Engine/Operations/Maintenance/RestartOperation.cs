@@ -19,11 +19,12 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
 
     private string Primary => Plan.From!;
 
-    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck comes first");
+    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck step has not run yet");
 
-    // The takeover of this term would pause under the same id: should the primary not come back, whoever takes over finds clients waiting,
-    // and lets them go on.
-    private string PauseId => PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck comes first"));
+    // An automatic failover in this term pauses under the same id. If the primary does not come back, the next leader can therefore
+    // resume the poolers.
+    private string PauseId =>
+        PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck step has not run yet"));
 
     // The agent keeps its own budgets; this one only has to be longer than they are.
     private TimeSpan ToRestart => CheckpointTimeout + Options.RestartTimeout + Options.FollowTimeout;
@@ -53,27 +54,27 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         string[] poolers = [.. FailoverChecks.PoolersInUse(view).Where(p => p.IsToPause).Select(p => p.Name)];
         string[] standbys = [.. view.Nodes.Where(n => n.Node is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Name)];
         LockStep();
-        Step("recheck", "look once more whether the cluster is as this plan found it", null, Options.HealthCheckTimeout,
+        Step("recheck", "verify that the cluster has not changed since planning", null, Options.HealthCheckTimeout,
             Guarded(ct => RecheckAsync(poolers, ct)));
         foreach (var (node, why) in sequence.Nodes)
         {
             if (node == Primary)
             {
                 CheckpointStep(node);
-                Step(StepNames.Pause, "pause every pooler: clients wait", poolers, Options.PauseTimeout + TimeSpan.FromSeconds(1),
-                    Guarded(ct => PauseAsync(poolers, ct)), undo: ("resume them", ct => ResumeAsync(poolers, ct)));
+                Step(StepNames.Pause, "pause the poolers (clients wait)", poolers, Options.PauseTimeout + TimeSpan.FromSeconds(1),
+                    Guarded(ct => PauseAsync(poolers, ct)), undo: ("resume the poolers", ct => ResumeAsync(poolers, ct)));
             }
 
             Step(StepNames.Restart, $"restart {node}: {why}", [node], ToRestart, _ => RestartAsync(node), lasting: true);
             if (node == Primary)
             {
-                Step(StepNames.Resume, "resume every pooler", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct));
-                Step("stream", $"wait until the standbys stream from {node} again, and as many are synchronous as before", standbys,
+                Step(StepNames.Resume, "resume the poolers", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct));
+                Step("stream", $"wait until the standbys stream from {node} again and synchronous replication is restored", standbys,
                     Options.FollowTimeout, Guarded(ct => StreamAsync(standbys, ct)));
             }
             else
             {
-                Step("stream", $"wait until {node} streams again, and as many standbys are synchronous as before", [node],
+                Step("stream", $"wait until {node} streams again and synchronous replication is restored", [node],
                     Options.FollowTimeout, Guarded(ct => StreamAsync([node], ct)));
             }
         }
@@ -99,7 +100,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         if (_leader?.Node != Primary)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"{_leader?.Node ?? "nobody"} leads now, the plan is for a cluster that {Primary} leads");
+                Reason.PlanStale, $"{_leader?.Node ?? "no node"} is the leader now, but the plan expects {Primary}");
         }
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
@@ -115,11 +116,11 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
             if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))
             {
                 throw new PgClusterException(
-                    Reason.PlanStale, $"{name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = name };
+                    Reason.PlanStale, $"{name} is now {server.Role} and {server.State}: {server.Evidence}") { Target = name };
             }
         }
 
-        return $"{Primary} leads, and what is to be restarted runs";
+        return $"{Primary} is the leader, and all nodes to restart are running";
     }
 
     private async Task<string> PauseAsync(string[] poolers, CancellationToken cancellationToken)
@@ -127,7 +128,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         _pausedAt = Time.GetTimestamp();
         await Poolers.PauseAsync(poolers, PauseId, Actor, Options, cancellationToken);
         return string.Create(
-            CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most");
+            CultureInfo.InvariantCulture, $"{poolers.Length} poolers paused for at most {Options.PauseExpiry.TotalSeconds:0.###} s");
     }
 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
@@ -135,7 +136,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         var now = await Store.GetLeaderAsync(cancellationToken);
         if (now?.Term != _leader!.Term)
         {
-            return $"left to {now?.Node ?? "whoever leads next"}: {Primary} does not lead any more";
+            return $"{Primary} is no longer the leader; {now?.Node ?? "the next leader"} will resume the poolers";
         }
 
         var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken);
@@ -159,9 +160,8 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         var now = await ServerOfAsync(node, budget.Token);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"postmaster "
-                + $"{now.PostmasterPid}"
-                + $"{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still wait for a restart" : "")}");
+            $"postmaster pid {now.PostmasterPid}"
+                + $"{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still need a restart" : "")}");
     }
 
     private async Task<string> StreamAsync(string[] standbys, CancellationToken cancellationToken)

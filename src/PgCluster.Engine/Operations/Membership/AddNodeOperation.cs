@@ -9,12 +9,12 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
 {
     public override OperationPlan Decide(MembershipFacts facts) => MakePlan(MembershipChecks.Add(facts, request), () =>
     {
-        Step("member", $"make {request.Name} at {request.Host}:{request.Port} a member", [request.Name], Options.LockTimeout,
-            WriteLocked("a member", _ => MembershipChecks.RecordOf(request)), undo: ("take that back", TakeBackAsync));
-        AgentsStep("wait until every agent works with it", facts.Config.Nodes);
+        Step("member", $"add {request.Name} at {request.Host}:{request.Port} to the cluster", [request.Name], Options.LockTimeout,
+            WriteLocked("added", _ => MembershipChecks.RecordOf(request)), undo: ("revert the change", TakeBackAsync));
+        AgentsStep("wait until every agent has loaded the new node list", facts.Config.Nodes);
         if (request.Wait)
         {
-            Step("stream", $"wait until its agent has made {request.DataDirectory} a copy of {Plan.From} and it streams", [request.Name],
+            Step("stream", $"wait until the node has a base backup of {Plan.From} in {request.DataDirectory} and streams", [request.Name],
                 request.Timeout, StreamAsync);
         }
     });
@@ -27,7 +27,7 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
             {
                 if (reports.FirstOrDefault(r => r.Name == request.Name) is not { } own)
                 {
-                    return $"its agent has not reported: start pgcluster supervise --node {request.Name} there";
+                    return $"the node's agent has not reported; start pgcluster supervise --node {request.Name} on that host";
                 }
 
                 if (own.Postgres is { State: NodeState.Foreign } or { Data: DataDirectoryState.Other })
@@ -38,7 +38,8 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
                 if (own.Postgres is { Data: DataDirectoryState.Empty, CopyObstacle: { } obstacle })
                 {
                     throw new PgClusterException(
-                        Reason.InvalidConfiguration, $"{request.Name} gets no base backup: {obstacle}") { Target = request.Name };
+                        Reason.InvalidConfiguration,
+                        $"could not take a base backup for {request.Name}: {obstacle}") { Target = request.Name };
                 }
 
                 var streams = own.Postgres is { State: NodeState.Running, Role: NodeRole.Standby }

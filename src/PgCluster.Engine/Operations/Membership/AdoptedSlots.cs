@@ -62,7 +62,7 @@ internal static class AdoptedSlots
         {
             return new("MemberSlots", CheckStatus.Failed,
                 $"{absent.UsedBy} streams through slot {absent.Name}, which {primary} lacks, so it cannot be repointed to {primary}",
-                $"on {primary}: SELECT pg_create_physical_replication_slot('{absent.Name}', true)");
+                $"on {primary}, run SELECT pg_create_physical_replication_slot('{absent.Name}', true)");
         }
 
         var needed = present.Union(facts.Nodes.Where(n => n.Name != primary).Select(n => SlotName.Of(n.Name)), StringComparer.Ordinal)
@@ -70,7 +70,7 @@ internal static class AdoptedSlots
         return needed > survey.MaxReplicationSlots
             ? new("MemberSlots", CheckStatus.Failed,
                 string.Create(CultureInfo.InvariantCulture,
-                    $"{primary} needs {needed} slots while its standbys change slots, and max_replication_slots is "
+                    $"{primary} needs {needed} slots while its standbys change slots, but max_replication_slots is "
                         + $"{survey.MaxReplicationSlots}"),
                 "raise max_replication_slots and restart the server, or drop unused slots")
             : new("MemberSlots", CheckStatus.Passed,

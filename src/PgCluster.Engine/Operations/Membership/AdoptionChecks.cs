@@ -18,7 +18,7 @@ internal static class AdoptionChecks
         var primary = primaries is [var only] ? only.Node : null;
         PreflightCheck[] checks =
         [
-            .. InitializeChecks.Store(facts, "there is nothing to do; see Test-PgCluster"), .. InitializeChecks.Agents(facts),
+            .. InitializeChecks.Store(facts, "there is nothing to do; run Test-PgCluster to check it"), .. InitializeChecks.Agents(facts),
             .. OnePrimary(primaries.Select(p => p.Name).ToArray()), .. OneSystem(servers.Select(n => (n.Name, n.Survey)).ToArray()),
             .. Standbys(facts, primary), .. Names(facts, primary), .. Cascades(facts, primary), .. Waiting(facts, primary),
             .. Successors(facts, primary), .. AdoptedSlots.Checks(facts, primary?.Name), .. Settings(facts), .. Access(facts),
@@ -38,10 +38,10 @@ internal static class AdoptionChecks
             [var only] => new("OnePrimary", CheckStatus.Passed, $"{only} runs as the primary"),
             [] => new(
                 "OnePrimary", CheckStatus.Failed, "no node runs as a primary",
-                "start the primary: which one that is, nobody but you can know", Reason.NoPrimary),
+                "start the primary manually; PgCluster cannot know which node that is", Reason.NoPrimary),
             _ => new(
                 "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", primaries)} run as primaries",
-                "stop the one that must not be it, and make it a standby", Reason.SplitBrain),
+                "stop the server that should not be the primary, and rebuild it as a standby", Reason.SplitBrain),
         };
     }
 
@@ -49,10 +49,11 @@ internal static class AdoptionChecks
     {
         var systems = nodes.ToLookup(n => n.Survey.Server.SystemIdentifier ?? "unknown", n => n.Name);
         yield return systems.Count <= 1
-            ? new("OneSystem", CheckStatus.Passed, $"every server is of database system {systems.FirstOrDefault()?.Key}")
+            ? new("OneSystem", CheckStatus.Passed, $"every server has system identifier {systems.FirstOrDefault()?.Key}")
             : new(
-                "OneSystem", CheckStatus.Failed, string.Join("; ", systems.Select(s => $"{string.Join(", ", s)}: {s.Key}")),
-                "take out of the configuration what is of another cluster", Reason.ForeignServer);
+                "OneSystem", CheckStatus.Failed,
+                "the system identifiers differ: " + string.Join("; ", systems.Select(s => $"{string.Join(", ", s)}: {s.Key}")),
+                "remove the nodes that belong to another cluster from the configuration", Reason.ForeignServer);
     }
 
     private static IEnumerable<PreflightCheck> Standbys(InitializeFacts facts, NodeConfig? primary)
@@ -67,17 +68,18 @@ internal static class AdoptionChecks
                     new("StandbyStreams", CheckStatus.Passed, $"{node.Name} streams from {standby.UpstreamAddress} as {survey.StreamsAs}"),
                 { State: NodeState.Running } standby => new("StandbyStreams", CheckStatus.Failed,
                     string.Create(
-                        CultureInfo.InvariantCulture, $"{node.Name} is on timeline {standby.Timeline}, the primary on {server.Timeline}"),
-                    "let it stream from the primary first", Reason.PostgresUnavailable),
+                        CultureInfo.InvariantCulture,
+                        $"{node.Name} is on timeline {standby.Timeline}, but the primary is on {server.Timeline}"),
+                    "set up streaming from the primary first", Reason.PostgresUnavailable),
                 { State: NodeState.Stopped or NodeState.Crashed } => new(
-                    "StandbyStreams", CheckStatus.Failed, $"{node.Name} does not run: {survey.Server.Evidence}", "start it",
+                    "StandbyStreams", CheckStatus.Failed, $"{node.Name} is not running: {survey.Server.Evidence}", "start the server",
                     Reason.PostgresUnavailable),
                 { Data: DataDirectoryState.Empty } => new(
                     "StandbyStreams", CheckStatus.Warning, $"{node.Name} has no server yet",
-                    "its agent makes a copy of the primary as soon as the cluster is initialised"),
+                    "its agent takes a base backup of the primary as soon as the cluster is initialized"),
                 _ => new(
                     "StandbyStreams", CheckStatus.Failed, $"{node.Name} is {survey.Server.State}: {survey.Server.Evidence}",
-                    "let it stream from the primary first", Reason.PostgresUnavailable),
+                    "set up streaming from the primary first", Reason.PostgresUnavailable),
             };
         }
     }
@@ -94,13 +96,13 @@ internal static class AdoptionChecks
         yield return old.Length > 0
             ? new("StreamingNames", CheckStatus.Failed,
                 $"{string.Join(", ", old.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}"))}"
-                    + $", and before PostgreSQL 13 only a restart changes that",
-                "set primary_conninfo with the node's name as application_name and the primary's host of the configuration, and restart it")
+                    + ", and before PostgreSQL 13 a change of primary_conninfo needs a restart",
+                "in primary_conninfo, set application_name to the node name and host to the primary's configured host, then restart")
             : new("StreamingNames", CheckStatus.Passed, renamed.Length == 0
-                ? "every standby streams from the primary under its node's name"
+                ? "every standby streams from the primary with its node name as application_name"
                 : string.Join(
                     ", ", renamed.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}"))
-                    + ": a reload changes that to its node's name and the configured host");
+                    + "; adoption sets the node name and the configured host in primary_conninfo, with a reload");
     }
 
     /// <summary>Under management every standby streams from the primary: who has spared it that will want to know.</summary>
@@ -117,12 +119,12 @@ internal static class AdoptionChecks
                 && (facts.Nodes.Any(o => AddressOf(o.Node) == upstream) || server.Standbys.All(s => s.Name != n.Survey.StreamsAs)))
             .ToArray();
         yield return cascaded.Length == 0
-            ? new("NoCascade", CheckStatus.Passed, "every standby streams from the primary itself")
+            ? new("NoCascade", CheckStatus.Passed, "every standby streams directly from the primary")
             : new("NoCascade", CheckStatus.Warning,
-                $"{string.Join(", ", cascaded.Select(n => $"{n.Name} streams from {n.Survey!.Server.UpstreamAddress}"))} and not from the "
-                    + $"primary: from now on every node streams from {primary!.Name} itself",
-                "see that the primary and its network can feed them all, or take these nodes out of the configuration: "
-                    + "then nobody changes where they replicate from");
+                $"{string.Join(", ", cascaded.Select(n => $"{n.Name} streams from {n.Survey!.Server.UpstreamAddress}"))}, not from the "
+                    + $"primary; after adoption, every node streams directly from {primary!.Name}",
+                "make sure that the primary and its network can serve all standbys, or remove these nodes from the configuration "
+                    + "to leave their replication unchanged");
     }
 
     private static string AddressOf(NodeConfig node) => $"{node.Host}:{node.Port.ToString(CultureInfo.InvariantCulture)}";
@@ -147,12 +149,12 @@ internal static class AdoptionChecks
             [.. list.Standbys, .. facts.Config.Nodes.Select(n => n.Name).Where(n => n != primary!.Name && !list.Names(n))]);
         yield return list.Count == 0 || list.Names("*") || known.Length >= list.Count
             ? new("SynchronousNames", strange.Length == 0 ? CheckStatus.Passed : CheckStatus.Warning,
-                list.Count == 0 ? "commits wait for no standby" : $"commits wait as {server.SynchronousStandbyNames} says",
-                strange.Length == 0 ? "" : $"{string.Join(", ", strange)} is no node's name: take it out")
+                list.Count == 0 ? "replication is asynchronous" : $"synchronous_standby_names is {server.SynchronousStandbyNames}",
+                strange.Length == 0 ? "" : $"remove {string.Join(", ", strange)} from the setting; no node has that name")
             : new("SynchronousNames", CheckStatus.Failed,
-                $"commits wait as {server.SynchronousStandbyNames} says, which names too few nodes: they would wait for ever for a standby "
-                    + $"that streams under its node's name",
-                $"on {primary!.Name} first: ALTER SYSTEM SET synchronous_standby_names = '{wanted.Text}'; SELECT pg_reload_conf()");
+                $"synchronous_standby_names is {server.SynchronousStandbyNames}, which lists too few node names: "
+                    + "commits would hang once the standbys stream under their node names",
+                $"on {primary!.Name}, first run ALTER SYSTEM SET synchronous_standby_names = '{wanted.Text}'; SELECT pg_reload_conf()");
     }
 
     /// <summary>
@@ -172,17 +174,17 @@ internal static class AdoptionChecks
         foreach (var (name, survey) in running.Where(n => n.Survey.Server.CopyObstacle is not null).Select(n => (n.Name, n.Survey)))
         {
             yield return new(
-                "CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {name}: {survey.Server.CopyObstacle}",
-                "a node that can neither replicate nor be rewound waits for a person then");
+                "CanBeCopied", CheckStatus.Warning, $"{name} cannot be reinitialized from a base backup: {survey.Server.CopyObstacle}",
+                "fix that first; until then, a node that cannot replicate or be rewound needs an operator");
         }
 
         foreach (var rights in running.Where(n => n.Survey.MissingRights is { Count: > 0 })
             .ToLookup(n => string.Join(", ", n.Survey.MissingRights!), n => n.Name))
         {
             yield return new("AgentRights", CheckStatus.Warning,
-                $"role {facts.Config.Postgres.User} is no superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
-                    + $"the first failover, or the return of a node after it, would fail",
-                "grant it on the primary; docs/how-to/configure.md has the statements, under PostgreSQL");
+                $"SQL role {facts.Config.Postgres.User} is not a superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
+                    + "the first failover, or the rejoin of a node after it, would fail",
+                "grant the privileges on the primary; docs/how-to/configure.md has the GRANT statements");
         }
 
         var hard = running.Where(n => !n.Survey.CanBeRewound).Select(n => n.Name).ToArray();
@@ -191,8 +193,8 @@ internal static class AdoptionChecks
             : new(
                 "CanBeRewound", CheckStatus.Warning,
                 $"wal_log_hints and data checksums are both off on {string.Join(", ", hard)}: "
-                    + $"a lost primary is copied anew instead of rewound",
-                "set wal_log_hints = on; it takes effect with that server's next restart");
+                    + "pg_rewind cannot run, so a failed primary needs a new base backup",
+                "set wal_log_hints = on; it takes effect at the server's next restart");
         var standbys = facts.Nodes.Count - 1;
         var few = running.Where(n => n.Survey.MaxWalSenders < standbys).ToArray();
         var tight = running.Where(n => n.Survey.MaxWalSenders < standbys + 2 || n.Survey.MaxReplicationSlots < standbys).ToArray();
@@ -200,8 +202,8 @@ internal static class AdoptionChecks
             ? new("ReplicationLimits", CheckStatus.Failed,
                 string.Join("; ", few.Select(n => string.Create(
                     CultureInfo.InvariantCulture,
-                    $"max_wal_senders of {n.Name} is {n.Survey.MaxWalSenders}, and {standbys} standbys would stream from it"))),
-                "raise it and restart that server")
+                    $"max_wal_senders of {n.Name} is {n.Survey.MaxWalSenders}, but {standbys} standbys would stream from it"))),
+                "raise max_wal_senders and restart that server")
             : tight.Length > 0
                 ? new("ReplicationLimits", CheckStatus.Warning,
                     string.Join("; ", tight.Select(n => string.Create(
@@ -210,25 +212,26 @@ internal static class AdoptionChecks
                             + $"{n.Survey.MaxReplicationSlots}"))),
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{standbys + 2} senders leave room for a copy, {standbys} slots for every standby; "
-                            + $"both take effect with the next restart"))
-                : new("ReplicationLimits", CheckStatus.Passed, "senders and slots are enough for every standby and a copy");
+                        $"set max_wal_senders to {standbys + 2} (the standbys and a base backup) and max_replication_slots to {standbys}, "
+                            + $"or higher; both take effect at the next restart"))
+                : new(
+                    "ReplicationLimits", CheckStatus.Passed, "there are enough WAL senders and slots for every standby and a base backup");
     }
 
     private static IEnumerable<PreflightCheck> Access(InitializeFacts facts)
     {
         var refused = facts.Nodes.SelectMany(n => (n.Survey?.Links ?? []).SelectMany(l => new[]
         {
-            l.Replication is null ? null : $"{n.Name} as a standby of {l.Node}: {l.Replication}",
-            l.Superuser is null ? null : $"{n.Name} as {facts.Config.Postgres.User} at {l.Node}: {l.Superuser}",
+            l.Replication is null ? null : $"{n.Name} cannot replicate from {l.Node}: {l.Replication}",
+            l.Superuser is null ? null : $"{n.Name} cannot log in to {l.Node} as {facts.Config.Postgres.User}: {l.Superuser}",
         })).OfType<string>().ToArray();
         yield return refused.Length == 0
             ? new(
                 "ReplicationAccess", CheckStatus.Passed,
-                $"every node gets into every other, as {facts.Config.Postgres.ReplicationUser} for replication and as "
+                $"every node can log in to every other, as {facts.Config.Postgres.ReplicationUser} for replication and as "
                     + $"{facts.Config.Postgres.User}")
             : new("ReplicationAccess", CheckStatus.Failed, string.Join("; ", refused),
-                "whoever is the primary one day has to let the others in: see pg_hba.conf, the roles and postgres.password_file",
+                "check pg_hba.conf, the SQL roles and postgres.password_file; any node can become the primary and must accept the others",
                 Reason.AccessDenied);
     }
 }

@@ -9,17 +9,18 @@ internal static class InitializeChecks
     public static IEnumerable<PreflightCheck> Store(InitializeFacts facts, string remedy)
     {
         yield return facts.Store.HasQuorum
-            ? new("StoreQuorum", CheckStatus.Passed, "a linearizable read is answered")
-            : new("StoreQuorum", CheckStatus.Failed, "a linearizable read fails", "bring etcd's majority back first", Reason.NoQuorum);
+            ? new("StoreQuorum", CheckStatus.Passed, "etcd has a quorum")
+            : new("StoreQuorum", CheckStatus.Failed, "etcd has no quorum", "restore the etcd quorum first", Reason.NoQuorum);
         yield return (facts.Identity, facts.Leader, facts.LastLeader) switch
         {
-            (null, null, null) => new("NotInitialized", CheckStatus.Passed, "nobody manages the cluster yet"),
+            (null, null, null) => new("NotInitialized", CheckStatus.Passed, "the cluster is not initialized yet"),
             ({ } identity, _, _) => new("NotInitialized", CheckStatus.Failed,
-                $"it is under management already: {identity.By} made it database system {identity.SystemIdentifier} at "
-                    + $"{identity.InitializedAt.ToUniversalTime():u}",
+                $"the cluster was already initialized by {identity.By} at {identity.InitializedAt.ToUniversalTime():u} "
+                    + $"(system identifier {identity.SystemIdentifier})",
                 remedy),
             _ => new(
-                "NotInitialized", CheckStatus.Failed, $"{facts.Leader?.Node ?? facts.LastLeader!.Node} leads it, or did so last", remedy),
+                "NotInitialized", CheckStatus.Failed,
+                $"the cluster is already initialized: {facts.Leader?.Node ?? facts.LastLeader!.Node} is or was its leader", remedy),
         };
     }
 
@@ -27,23 +28,24 @@ internal static class InitializeChecks
     {
         foreach (var silent in facts.Nodes.Where(n => n.Survey is null))
         {
-            yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {silent.Name} does not answer: {silent.Error}",
-                $"start pgcluster supervise --node {silent.Name} there: it leaves the server alone until the cluster is initialised",
+            yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {silent.Name} does not respond: {silent.Error}",
+                $"start pgcluster supervise --node {silent.Name} on that host; it does not touch the server until the cluster "
+                    + $"is initialized",
                 Reason.AgentUnreachable);
         }
 
         if (facts.Nodes.All(n => n.Survey is not null))
         {
             yield return new(
-                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {facts.Nodes.Count} agents answer"));
+                "AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {facts.Nodes.Count} agents respond"));
         }
 
         var versions = facts.Nodes.Where(n => n.Survey is not null).ToLookup(n => n.Survey!.AgentVersion ?? "unknown", n => n.Name);
         yield return versions.Count <= 1
-            ? new("AgentVersions", CheckStatus.Passed, $"all agents are of version {versions.FirstOrDefault()?.Key}")
+            ? new("AgentVersions", CheckStatus.Passed, $"all agents run version {versions.FirstOrDefault()?.Key}")
             : new(
                 "AgentVersions", CheckStatus.Warning, string.Join("; ", versions.Select(v => $"{string.Join(", ", v)}: {v.Key}")),
-                "bring all agents to one version");
+                "upgrade all agents to the same version");
     }
 
     /// <summary>
@@ -76,12 +78,13 @@ internal static class InitializeChecks
             .Select(n => $"{n.Name}: {string.Join(", ", n.Survey!.ManagerPrograms!)}").ToArray();
         yield return sessions.Length > 0
             ? new(
-                "NoOtherManager", CheckStatus.Failed, $"another manager works in these servers ({string.Join("; ", sessions)})",
-                "stop it and keep it from starting again: two managers would promote against each other")
+                "NoOtherManager", CheckStatus.Failed,
+                $"another cluster manager is connected to these servers ({string.Join("; ", sessions)})",
+                "stop and disable it; two managers could promote different nodes")
             : programs.Length > 0
                 ? new(
-                    "NoOtherManager", CheckStatus.Warning, $"another manager runs on these hosts ({string.Join("; ", programs)})",
+                    "NoOtherManager", CheckStatus.Warning, $"another cluster manager runs on these hosts ({string.Join("; ", programs)})",
                     "make sure that it does not manage these servers")
-                : new("NoOtherManager", CheckStatus.Passed, "no other manager is to be seen");
+                : new("NoOtherManager", CheckStatus.Passed, "no other cluster manager was found");
     }
 }

@@ -37,17 +37,17 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private void AddStepsToMake()
     {
         LockStep();
-        Step("recheck", "are the data directories still empty?", All, ToNotice, Guarded(RecheckAsync));
+        Step("recheck", "verify that the data directories are still empty", All, ToNotice, Guarded(RecheckAsync));
         Step("initdb",
-            $"make a server of {Primary.Name} beside {Primary.DataDirectory}: checksums, locale {request.Locale}, "
+            $"run initdb on {Primary.Name} in a directory next to {Primary.DataDirectory} with checksums, locale {request.Locale}, "
                 + $"encoding {request.Encoding}",
-            [Primary.Name], request.Timeout, Guarded(MakeAsync), undo: ("remove it; nothing else is touched", DiscardAsync));
-        Step("begin", "put it in the data directory's place: from here on its agent starts it", [Primary.Name], ToNotice,
+            [Primary.Name], request.Timeout, Guarded(MakeAsync), undo: ("remove the new directory", DiscardAsync));
+        Step("begin", "move the new data directory into place; the agent then starts the server", [Primary.Name], ToNotice,
             Guarded(BeginAsync), pointOfNoReturn: true);
         Step(
-            "lead", $"wait until {Primary.Name} leads and is published", [Primary.Name], ToNotice + Options.RestartTimeout,
+            "lead", $"wait until {Primary.Name} is the leader and is published", [Primary.Name], ToNotice + Options.RestartTimeout,
             Guarded(LeadAsync));
-        Step("stream", "wait until the other nodes have copied it and stream from it", Others, request.Timeout,
+        Step("stream", "wait until the other nodes have taken a base backup and stream", Others, request.Timeout,
             Guarded(ct => StreamAsync(request.Timeout, ct)));
     }
 
@@ -57,19 +57,19 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         var system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
         _formerSlots = AdoptedSlots.Find(facts);
         LockStep();
-        Step("recheck", "are the servers still as the plan found them?", All, ToNotice, Guarded(RecheckAsync));
-        Step("names", "let each standby stream under its node's name, by ALTER SYSTEM and a reload", renamed, Options.FollowTimeout,
+        Step("recheck", "verify that the servers have not changed since planning", All, ToNotice, Guarded(RecheckAsync));
+        Step("names", "set each standby's application_name to its node name (ALTER SYSTEM and reload)", renamed, Options.FollowTimeout,
             Guarded(ct => NameAsync(renamed, ct)));
-        Step("identity", $"say that the cluster is database system {system}: its agents take over", null, Config.Etcd.Timeout,
+        Step("identity", $"record system identifier {system} in etcd; the agents then manage the servers", null, Config.Etcd.Timeout,
             Guarded(IdentifyAsync), pointOfNoReturn: true);
-        Step("lead", $"wait until {Primary.Name} leads and is published", [Primary.Name], ToNotice, Guarded(LeadAsync));
+        Step("lead", $"wait until {Primary.Name} is the leader and is published", [Primary.Name], ToNotice, Guarded(LeadAsync));
         if (_formerSlots.Count > 0)
         {
             Step("slots", $"move each standby to its {SlotName.Prefix} slot, then drop {FormerSlotNames} on every node", All,
                 ToNotice + Options.FollowTimeout, Guarded(ReplaceSlotsAsync));
         }
 
-        Step("stream", "wait until every standby streams from it, and see that no server was restarted", Others is [] ? null : Others,
+        Step("stream", "wait until every standby streams, and verify that no server was restarted", Others is [] ? null : Others,
             Options.FollowTimeout, Guarded(ct => StreamAsync(Options.FollowTimeout, ct)));
     }
 
@@ -100,7 +100,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return new SurveyedNode(node, null, "no answer in time");
+            return new SurveyedNode(node, null, "the request timed out");
         }
     }
 
@@ -114,7 +114,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             var changed = now.Checks.FirstOrDefault(c => c.Status == CheckStatus.Failed);
             throw new PgClusterException(
                 changed?.Reason ?? Reason.PlanStale,
-                changed is null ? "the servers have changed since the plan was made" : $"{changed.Name}: {changed.Evidence}");
+                changed is null ? "the servers changed after planning" : $"{changed.Name}: {changed.Evidence}");
         }
 
         foreach (var node in facts.Nodes)
@@ -123,23 +123,23 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         }
 
         _system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
-        return "as the plan found them";
+        return "nothing has changed";
     }
 
     private async Task<string> NameAsync(string[] names, CancellationToken cancellationToken)
     {
         await AtOnce.EachAsync(names, name => Peers.Node(name).AdoptAsync(Token, _system!, AddressOf(Primary.Name), cancellationToken));
-        return $"{string.Join(", ", names)} stream under their nodes' names";
+        return $"application_name set on {string.Join(", ", names)}";
     }
 
     private async Task<string> MakeAsync(CancellationToken cancellationToken)
     {
         _system = await Peers.Node(Primary.Name).MakeServerAsync(Token, request.Locale, request.Encoding, cancellationToken);
-        return $"database system {_system}";
+        return $"system identifier {_system}";
     }
 
     private async Task<string> DiscardAsync(CancellationToken cancellationToken) =>
-        await Peers.Node(Primary.Name).DiscardServerAsync(Token, cancellationToken) ? "removed" : "nothing was there";
+        await Peers.Node(Primary.Name).DiscardServerAsync(Token, cancellationToken) ? "removed" : "there was nothing to remove";
 
     private async Task<string> BeginAsync(CancellationToken cancellationToken)
     {
@@ -153,7 +153,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             throw e.AsUndoSafe();
         }
 
-        return $"{Primary.DataDirectory} is database system {_system}";
+        return $"{Primary.DataDirectory} has system identifier {_system}";
     }
 
     private async Task<string> IdentifyAsync(CancellationToken cancellationToken)
@@ -172,8 +172,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             [new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson())],
             cancellationToken);
         return commit.Succeeded
-            ? $"{Config.Name} is database system {_system}"
-            : throw new PgClusterException(Reason.PlanStale, "somebody else has initialised the cluster meanwhile, or the lock is lost")
+            ? $"{Config.Name} has system identifier {_system}"
+            : throw new PgClusterException(Reason.PlanStale, "another caller initialized the cluster first, or the cluster lock was lost")
             {
                 IsUndoSafe = true,
             };
@@ -188,7 +188,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             await Task.Delay(Poll, Time, cancellationToken);
         }
 
-        return $"{Primary.Name} leads, and {wanted} is published";
+        return $"{Primary.Name} is the leader, and {wanted} is published";
     }
 
     /// <summary>The agents do the work (<see cref="FormerSlotRule"/>), and finish it even if this step does not.</summary>
@@ -204,9 +204,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 {
                     throw new PgClusterException(
                         Reason.StepTimeout,
-                        $"{node} still has slot {left.Name}, which retains WAL. The agents keep trying; see their logs. "
-                        + $"An agent of an older "
-                        + "version does not replace slots: upgrade it with Update-PgDaemon")
+                        $"{node} still has slot {left.Name}, which retains WAL; the agents keep trying, so check their logs "
+                            + "(if an agent is outdated, upgrade it with Update-PgDaemon)")
                     {
                         Target = node,
                     };
@@ -240,10 +239,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 throw new PgClusterException(
                     Reason.StepTimeout,
                     missing.Length > 0
-                        ? $"{string.Join(", ", missing)} do not stream from {Primary.Name} yet; the log of their agents says why, "
-                            + $"and they go on trying"
-                        : $"{string.Join(", ", changing)} do not stream through their slots on {Primary.Name} yet; "
-                            + $"the log of their agents says why, and they go on trying")
+                        ? $"not streaming from {Primary.Name} yet: {string.Join(", ", missing)}; the agents keep trying, "
+                            + "and their logs show the cause"
+                        : $"not streaming through a slot on {Primary.Name} yet: {string.Join(", ", changing)}; the agents keep trying, "
+                            + "and their logs show the cause")
                 {
                     Target = missing.Concat(changing).First(),
                 };
@@ -262,7 +261,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             .ToArray();
         return restarted.Length == 0
             ? $"{string.Join(", ", standbys)} stream; no server was restarted"
-            : $"{string.Join(", ", standbys)} stream; {string.Join(", ", restarted)} restarted meanwhile";
+            : $"{string.Join(", ", standbys)} stream; {string.Join(", ", restarted)} restarted during the operation";
     }
 
     /// <summary>

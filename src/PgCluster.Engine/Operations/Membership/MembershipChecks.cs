@@ -78,20 +78,21 @@ internal static class MembershipChecks
     };
 
     private static PreflightCheck Unknown(MembershipFacts facts, string name) => new(
-        "NodeKnown", CheckStatus.Failed, $"no node is named {name}; there are {string.Join(", ", facts.Config.Nodes.Select(n => n.Name))}",
-        "see Get-PgClusterNode", Reason.NodeNotFound);
+        "NodeKnown", CheckStatus.Failed,
+        $"no node is named {name}; the nodes are {string.Join(", ", facts.Config.Nodes.Select(n => n.Name))}",
+        "specify one of these nodes", Reason.NodeNotFound);
 
     private static IEnumerable<PreflightCheck> Managed(MembershipFacts facts)
     {
         yield return facts.View.Store.HasQuorum
-            ? new("StoreQuorum", CheckStatus.Passed, "a linearizable read is answered")
+            ? new("StoreQuorum", CheckStatus.Passed, "etcd has a quorum")
             : new(
-                "StoreQuorum", CheckStatus.Failed, "a linearizable read fails",
-                "bring etcd's majority back first: without it nothing may change", Reason.NoQuorum);
+                "StoreQuorum", CheckStatus.Failed, "etcd has no quorum",
+                "restore the etcd quorum first; the cluster cannot be changed without it", Reason.NoQuorum);
         yield return facts.Initialized
-            ? new("Initialized", CheckStatus.Passed, "the cluster is under management")
+            ? new("Initialized", CheckStatus.Passed, "the cluster is initialized")
             : new(
-                "Initialized", CheckStatus.Failed, "the cluster is not under management yet", "run Initialize-PgCluster first",
+                "Initialized", CheckStatus.Failed, "the cluster is not initialized yet", "run Initialize-PgCluster first",
                 Reason.NotInitialized);
     }
 
@@ -107,9 +108,10 @@ internal static class MembershipChecks
             [var only] => new("OnePrimary", CheckStatus.Passed, $"{only} runs as the primary"),
             [] => new(
                 "OnePrimary", CheckStatus.Failed, facts.View.NoPrimaryEvidence,
-                "see Get-PgClusterNode; change the nodes when there is a primary", Reason.NoPrimary),
+                "check Get-PgClusterNode, and try again when the cluster has a primary", Reason.NoPrimary),
             var several => new(
-                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", several)} run as primaries", "stop the one that does not lead",
+                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", several)} run as primaries",
+                "stop PostgreSQL on the node that is not the leader",
                 Reason.SplitBrain),
         };
     }
@@ -119,16 +121,16 @@ internal static class MembershipChecks
         var wrong = new[]
         {
             ConfigKinds.Name.Parse(request.Name, null).Expected is { } name ? $"the name '{request.Name}' is not {name}" : null,
-            HostPort.IsHost(request.Host) ? null : $"the host '{request.Host}' is no host name and no address",
-            HostPort.IsPort(request.Port) ? null : string.Create(CultureInfo.InvariantCulture, $"{request.Port} is no TCP port"),
+            HostPort.IsHost(request.Host) ? null : $"the host '{request.Host}' is not a host name or IP address",
+            HostPort.IsPort(request.Port) ? null : string.Create(CultureInfo.InvariantCulture, $"{request.Port} is not a TCP port"),
             HostPort.TryParse(request.Agent) is null ? $"the agent's address '{request.Agent}' is not host:port" : null,
             HostPort.TryParse(request.Http) is null ? $"the HTTP address '{request.Http}' is not host:port" : null,
-            request.DataDirectory.StartsWith('/') ? null : $"the data directory '{request.DataDirectory}' is no full path",
-            request.Timeout > TimeSpan.Zero ? null : "the time it may take is not more than 0",
+            request.DataDirectory.StartsWith('/') ? null : $"the data directory '{request.DataDirectory}' is not an absolute path",
+            request.Timeout > TimeSpan.Zero ? null : "the timeout must be greater than 0",
         }.OfType<string>().DefaultIfEmpty(MemberRule.MistakeIn(request.Name, RecordOf(request))).OfType<string>().ToArray();
         yield return wrong.Length == 0
-            ? new("WellFormed", CheckStatus.Passed, "name, addresses and data directory are well formed")
-            : new("WellFormed", CheckStatus.Failed, string.Join("; ", wrong), "correct it", Reason.InvalidArgument);
+            ? new("WellFormed", CheckStatus.Passed, "the name, addresses and data directory are valid")
+            : new("WellFormed", CheckStatus.Failed, string.Join("; ", wrong), "correct the arguments", Reason.InvalidArgument);
     }
 
     private static IEnumerable<PreflightCheck> Paths(ClusterConfig file, AddNodeRequest request)
@@ -137,10 +139,10 @@ internal static class MembershipChecks
             && (taken.DataDirectory != asked.DataDirectory || (asked.LogFile.Length > 0 && taken.LogFile != asked.LogFile)))
         {
             yield return new("Paths", CheckStatus.Warning,
-                $"an agent with this configuration file takes {taken.DataDirectory} and "
-                    + $"{(taken.LogFile.Length > 0 ? taken.LogFile : "the usual log")}: its file goes before etcd, and a log from etcd has "
-                    + $"to end in .log",
-                $"write data_directory and log_file into the file on {request.Name}");
+                $"an agent with this configuration file would use {taken.DataDirectory} and "
+                    + $"{(taken.LogFile.Length > 0 ? taken.LogFile : "the default log file")}: paths in the file override those in etcd, "
+                    + "and a log file name from etcd must end in .log",
+                $"set data_directory and log_file in the configuration file on {request.Name}");
         }
     }
 
@@ -149,8 +151,8 @@ internal static class MembershipChecks
         if (config.Nodes.FirstOrDefault(n => string.Equals(n.Name, request.Name, StringComparison.OrdinalIgnoreCase)) is { } same)
         {
             yield return new(
-                "NameIsFree", CheckStatus.Failed, $"{same.Name} is a member already, at {same.Host}:{same.Port}",
-                "choose another name, or remove that one first", Reason.InvalidArgument);
+                "NameIsFree", CheckStatus.Failed, $"{same.Name} is already a member, at {same.Host}:{same.Port}",
+                "choose another name, or remove that node first", Reason.InvalidArgument);
             yield break;
         }
 
@@ -159,13 +161,13 @@ internal static class MembershipChecks
             n => new[] { (n.Name, Address: new HostPort(n.Host, n.Port)), (n.Name, Address: n.Agent), (n.Name, Address: n.Http) })
             .ToLookup(a => a.Address, a => a.Name);
         HostPort?[] wanted = [new HostPort(request.Host, request.Port), HostPort.TryParse(request.Agent), HostPort.TryParse(request.Http)];
-        var clash = wanted.OfType<HostPort>().Where(taken.Contains).Select(a => $"{a} is of {taken[a].First()}")
+        var clash = wanted.OfType<HostPort>().Where(taken.Contains).Select(a => $"{a} is used by {taken[a].First()}")
             .Concat(
-                wanted.Distinct().Count() < wanted.Length ? ["PostgreSQL, agent API and HTTP need an address each"] : Array.Empty<string>())
+                wanted.Distinct().Count() < wanted.Length ? ["PostgreSQL, gRPC and HTTP need different addresses"] : Array.Empty<string>())
             .ToArray();
         yield return clash.Length == 0
-            ? new("AddressIsFree", CheckStatus.Passed, "no member uses its addresses")
-            : new("AddressIsFree", CheckStatus.Failed, string.Join("; ", clash), "give each its own", Reason.InvalidArgument);
+            ? new("AddressIsFree", CheckStatus.Passed, "no member uses the new node's addresses")
+            : new("AddressIsFree", CheckStatus.Failed, string.Join("; ", clash), "choose unused addresses", Reason.InvalidArgument);
     }
 
     /// <summary>What would be wrong with the configuration afterwards, and is not now.</summary>
@@ -174,7 +176,7 @@ internal static class MembershipChecks
         var known = ConfigRules.Check(before).Select(v => v.Message).ToHashSet(StringComparer.Ordinal);
         var broken = ConfigRules.Check(after).Select(v => v.Message).Where(m => !known.Contains(m)).ToArray();
         yield return broken.Length == 0
-            ? new("Configuration", CheckStatus.Passed, "the configuration holds together with these nodes")
+            ? new("Configuration", CheckStatus.Passed, "the configuration remains valid after the change")
             : new(
                 "Configuration", CheckStatus.Failed, string.Join("; ", broken), "change the configuration first",
                 Reason.InvalidConfiguration);
@@ -185,19 +187,19 @@ internal static class MembershipChecks
         var leads = view.Leader?.Node == name;
         yield return leads || view.RunningPrimaries.Any(n => n.Name == name)
             ? new(
-                "NotThePrimary", CheckStatus.Failed, $"{name} {(leads ? "leads" : "runs as a primary")}",
-                "move the primary role first: Invoke-PgFailover", Reason.TargetNotEligible)
-            : new("NotThePrimary", CheckStatus.Passed, $"{view.Leader?.Node ?? view.Primary?.Name} leads");
+                "NotThePrimary", CheckStatus.Failed, $"{name} {(leads ? "is the leader" : "runs as a primary")}",
+                "run Invoke-PgFailover to move the primary first", Reason.TargetNotEligible)
+            : new("NotThePrimary", CheckStatus.Passed, $"{view.Leader?.Node ?? view.Primary?.Name} is the leader");
     }
 
     private static PreflightCheck WellFormed(SetNodeRequest request) => request switch
     {
         { FailureDomain: null, Weight: null, NoFailover: null } => new(
-            "WellFormed", CheckStatus.Failed, "nothing is given that could be set",
-            "give a failure domain, a weight or whether it may lead", Reason.InvalidArgument),
+            "WellFormed", CheckStatus.Failed, "no setting was specified",
+            "specify -FailureDomain, -Weight or -NoFailover", Reason.InvalidArgument),
         { FailureDomain: { } domain } when ConfigKinds.Text.Parse(domain, null).Expected is { } text => new(
-            "WellFormed", CheckStatus.Failed, $"the failure domain is not {text}", "correct it", Reason.InvalidArgument),
-        _ => new("WellFormed", CheckStatus.Passed, "there is something to set"),
+            "WellFormed", CheckStatus.Failed, $"the failure domain is not {text}", "correct the failure domain", Reason.InvalidArgument),
+        _ => new("WellFormed", CheckStatus.Passed, "the settings are valid"),
     };
 
     /// <summary>What it means that a node must not lead any more.</summary>
@@ -207,28 +209,29 @@ internal static class MembershipChecks
         var left = after.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray();
         yield return left switch
         {
-            [] => new("SomebodyMayLead", CheckStatus.Failed, $"no node could lead: {name} is the only one that may",
-                "let another one lead first; Suspend-PgCluster keeps agents from failing over for a while",
+            [] => new("SomebodyMayLead", CheckStatus.Failed, $"{name} is the only node that can become the leader",
+                "clear no_failover on another node first; to disable automatic failover for a while, run Suspend-PgCluster",
                 Reason.NoEligibleCandidate),
             [var only] when only == primary => new(
-                "SomebodyMayLead", CheckStatus.Warning, $"only {only} may lead then, which does: nobody takes over when it is lost",
-                "let another one lead too"),
-            [var only] => new("SomebodyMayLead", CheckStatus.Warning, $"only {only} may lead then", "let another one lead too"),
-            _ => new("SomebodyMayLead", CheckStatus.Passed, $"{string.Join(", ", left)} may lead"),
+                "SomebodyMayLead", CheckStatus.Warning, $"only the current leader, {only}, would be eligible, so no node could replace it",
+                "clear no_failover on another node"),
+            [var only] => new(
+                "SomebodyMayLead", CheckStatus.Warning, $"only {only} could become the leader", "clear no_failover on another node"),
+            _ => new("SomebodyMayLead", CheckStatus.Passed, $"{string.Join(", ", left)} can become the leader"),
         };
         if (name == primary)
         {
             yield return new(
-                "NotThePrimary", CheckStatus.Warning, $"{name} leads, and goes on until it is moved or lost; it is not elected again then",
-                "move the primary: Invoke-PgFailover");
+                "NotThePrimary", CheckStatus.Warning, $"{name} remains the leader until the next failover, and is not elected again",
+                "run Invoke-PgFailover to move the primary");
         }
         else if (facts.Config.Synchronous.Mode == SynchronousMode.Manual && facts.View.Primary is { Postgres: { } server }
             && SynchronousList.Parse(server.SynchronousStandbyNames).Names(name))
         {
             yield return new(
                 "NotWaitedFor", CheckStatus.Warning,
-                $"synchronous_standby_names of {primary} names {name}: what only it acknowledged would be lost with {primary}",
-                "take it out of the list, on every node");
+                $"synchronous_standby_names of {primary} lists {name}: commits that only {name} acknowledged are lost if {primary} fails",
+                $"remove {name} from synchronous_standby_names on every node");
         }
     }
 
@@ -243,16 +246,16 @@ internal static class MembershipChecks
         var list = SynchronousList.Parse(primary.SynchronousStandbyNames);
         var left = facts.Config.Nodes.Count(n => n.Name != name && n.Name != facts.View.Primary.Name && list.Names(n.Name));
         yield return !list.Names(name) || list.Names("*")
-            ? new("NotWaitedFor", CheckStatus.Passed, $"synchronous_standby_names of {facts.View.Primary.Name} does not name {name}")
+            ? new("NotWaitedFor", CheckStatus.Passed, $"synchronous_standby_names of {facts.View.Primary.Name} does not list {name}")
             : left < list.Count
                 ? new(
                     "NotWaitedFor", CheckStatus.Failed,
                     $"synchronous_standby_names of {facts.View.Primary.Name} is {primary.SynchronousStandbyNames}: "
-                        + $"without {name} commits would wait for ever",
-                    "change it first")
+                        + $"without {name}, commits would hang",
+                    "change synchronous_standby_names first")
                 : new(
-                    "NotWaitedFor", CheckStatus.Warning, $"synchronous_standby_names of {facts.View.Primary.Name} still names {name}",
-                    "take it out of the list, on every node");
+                    "NotWaitedFor", CheckStatus.Warning, $"synchronous_standby_names of {facts.View.Primary.Name} still lists {name}",
+                    $"remove {name} from synchronous_standby_names on every node");
     }
 
     private static IEnumerable<PreflightCheck> Beside(ClusterConfig config, string name)
@@ -260,13 +263,13 @@ internal static class MembershipChecks
         foreach (var pooler in config.Poolers.Where(p => p.Node == name))
         {
             yield return new(
-                "PoolerBeside", CheckStatus.Warning, $"nobody pauses pooler {pooler.Name} any more, which stands beside {name}",
-                "lead clients elsewhere and stop it");
+                "PoolerBeside", CheckStatus.Warning, $"pooler {pooler.Name} runs on {name} and will no longer be paused in a failover",
+                "move its clients to another pooler, then stop it");
         }
 
         if (!config.Nodes.Any(n => n.Name != name && !n.NoFailover) || config.Nodes.Count(n => n.Name != name) < 2)
         {
-            yield return new("SuccessorLeft", CheckStatus.Warning, "no standby is left that could take over", "add another node");
+            yield return new("SuccessorLeft", CheckStatus.Warning, "no standby would be left to promote", "add another node");
         }
     }
 }

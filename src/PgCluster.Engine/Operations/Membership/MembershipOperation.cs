@@ -45,7 +45,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
         var held = await base.LockAsync(cancellationToken);
         return (await Members.ReadAsync(Store, cancellationToken)).Revision == Plan.Revision
             ? held
-            : throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed since the plan was made") { Target = name };
+            : throw new PgClusterException(Reason.PlanStale, "the cluster's node list changed after planning") { Target = name };
     }
 
     /// <summary>
@@ -81,8 +81,8 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             cancellationToken);
         _written = commit.Succeeded ? commit.Revision
             : throw new PgClusterException(
-                Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name, IsUndoSafe = true };
-        return $"{result} since revision {_written}";
+                Reason.LockLost, "the caller no longer holds the cluster lock") { Target = name, IsUndoSafe = true };
+        return $"{result} at revision {_written}";
     }
 
     protected async Task<string> UnwaitedAsync(CancellationToken cancellationToken)
@@ -93,7 +93,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             await Task.Delay(Poll, Time, cancellationToken);
         }
 
-        return $"no commit waits for {name}";
+        return $"{name} is not a synchronous standby";
     }
 
     /// <summary>Puts back what stood there before this run, unless somebody else has written since.</summary>
@@ -128,7 +128,8 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             {
                 throw new PgClusterException(
                     Reason.StepTimeout,
-                    string.Create(CultureInfo.InvariantCulture, $"not within {0.9 * budget.TotalSeconds:0.#} s: {what}")) { Target = name };
+                    string.Create(
+                        CultureInfo.InvariantCulture, $"timed out after {0.9 * budget.TotalSeconds:0.#} s: {what}")) { Target = name };
             }
 
             await Task.Delay(Poll, Time, cancellationToken);
@@ -169,17 +170,17 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             budget,
             reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal)
                 .ToArray() is { Length: > 0 } missing
-                ? $"{string.Join(", ", missing)} do not work with the new nodes yet"
+                ? $"the new node list is not loaded yet on {string.Join(", ", missing)}"
                 : null,
             cancellationToken);
-        return $"{string.Join(", ", speaking)} work with the new nodes";
+        return $"the new node list is loaded on {string.Join(", ", speaking)}";
     }
 
     private async Task<string> TryTakeBackAsync(CancellationToken cancellationToken)
     {
         if ((await Store.GetAsync(_key, cancellationToken))?.Value == _before?.Value)
         {
-            return "as it was";
+            return "reverted";
         }
 
         var commit = await Store.CommitAsync(
@@ -187,9 +188,9 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             [_before is { } before ? new StoreOperation.Put(_key, before.Value) : new StoreOperation.Delete(_key)],
             cancellationToken);
         return commit.Succeeded
-            ? "as it was"
+            ? "reverted"
             : throw new PgClusterException(
-                Reason.PlanStale, $"{_key} was written by somebody else meanwhile: it stays so") { Target = name };
+                Reason.PlanStale, $"{_key} was not reverted because another caller has changed it since") { Target = name };
     }
 
     private static bool IsSilence(PgClusterException e) => e.Reason is Reason.StoreUnavailable or Reason.NoQuorum;

@@ -13,7 +13,7 @@ internal static class NewClusterChecks
     {
         if (request.Locale.Length == 0 || request.Encoding.Length == 0 || request.Timeout <= TimeSpan.Zero)
         {
-            throw new PgClusterException(Reason.InvalidArgument, "a new cluster needs a locale, an encoding and some time");
+            throw new PgClusterException(Reason.InvalidArgument, "a new cluster needs a locale, an encoding and a timeout greater than 0");
         }
 
         var first = First(facts.Config, request.Primary);
@@ -21,7 +21,7 @@ internal static class NewClusterChecks
         [
             .. InitializeChecks.Store(
                 facts,
-                $"choose another etcd.namespace; or, when that cluster is gone for good, delete what etcd has below "
+                $"choose another etcd.namespace or, if that cluster no longer exists, delete the etcd keys under "
                     + $"{facts.Config.Etcd.Namespace}"),
             .. InitializeChecks.Agents(facts), .. Directories(facts), .. Possible(facts), .. Versions(facts),
             .. FirstServer(facts.Config, first), .. Copies(facts), .. Access(facts.Config),
@@ -50,12 +50,11 @@ internal static class NewClusterChecks
             yield return new(
                 "EmptyDirectory", CheckStatus.Failed,
                 server.Data == DataDirectoryState.Cluster
-                    ? $"{node.Name} has a server already in {node.DataDirectory}"
+                    ? $"{node.Name} already has a database cluster in {node.DataDirectory}"
                     : $"{node.Name}: {server.Evidence}",
                 server.Data == DataDirectoryState.Cluster
-                    ? "a cluster that is there already is taken under management by Initialize-PgCluster without -New; "
-                        + "else move that directory away yourself"
-                    : "move what is in that directory away yourself, or name another in the configuration");
+                    ? "run Initialize-PgCluster without -New to adopt the existing cluster, or move that directory away"
+                    : "empty that directory, or configure another data_directory");
         }
 
         if (facts.Nodes.All(n => n.Survey is { Server.Data: DataDirectoryState.Empty }))
@@ -69,8 +68,8 @@ internal static class NewClusterChecks
         var obstacles = facts.Nodes.Where(n => n.Survey?.NewServer?.Obstacle is not null)
             .Select(n => $"{n.Name}: {n.Survey!.NewServer!.Obstacle}").ToArray();
         yield return obstacles.Length > 0
-            ? new("CanBeMade", CheckStatus.Failed, string.Join("; ", obstacles), "put that right on the node; nothing was changed")
-            : new("CanBeMade", CheckStatus.Passed, "PostgreSQL is installed, and its user may write where the data directories are to be");
+            ? new("CanBeMade", CheckStatus.Failed, string.Join("; ", obstacles), "fix that on the node; nothing was changed")
+            : new("CanBeMade", CheckStatus.Passed, "PostgreSQL is installed, and its user can create the data directories");
     }
 
     private static IEnumerable<PreflightCheck> Versions(InitializeFacts facts)
@@ -83,7 +82,7 @@ internal static class NewClusterChecks
                 string.Create(CultureInfo.InvariantCulture, $"every node has PostgreSQL {versions.FirstOrDefault()?.Key}"))
             : new("OneVersion", CheckStatus.Failed, string.Join(
                 "; ", versions.Select(v => string.Create(CultureInfo.InvariantCulture, $"{string.Join(", ", v)}: PostgreSQL {v.Key}"))),
-                "install one major version everywhere, or name its programs in postgres.bin_directory");
+                "install the same major version on every node, or select it with postgres.bin_directory");
     }
 
     private static IEnumerable<PreflightCheck> FirstServer(ClusterConfig config, NodeConfig? first)
@@ -91,14 +90,15 @@ internal static class NewClusterChecks
         yield return first switch
         {
             null => new(
-                "FirstServer", CheckStatus.Failed, "no node may lead: all have no_failover", "let one of them lead",
+                "FirstServer", CheckStatus.Failed, "every node has no_failover, so none can be the primary",
+                "clear no_failover on one node",
                 Reason.NoEligibleCandidate),
             { NoFailover: true } => new(
-                "FirstServer", CheckStatus.Failed, $"{first.Name} must never lead (no_failover)", "name another node",
+                "FirstServer", CheckStatus.Failed, $"{first.Name} has no_failover and cannot be the primary", "specify another node",
                 Reason.TargetNotEligible),
             _ => new(
                 "FirstServer", CheckStatus.Passed,
-                $"{first.Name} gets the first server{(config.Nodes.Count > 1 ? ", the others copy it" : "")}"),
+                $"{first.Name} will be the first primary{(config.Nodes.Count > 1 ? "; the other nodes take a base backup of it" : "")}"),
         };
     }
 
@@ -111,13 +111,13 @@ internal static class NewClusterChecks
 
         yield return !facts.Config.Rejoin.BaseBackup
             ? new(
-                "CopiesAllowed", CheckStatus.Failed, "rejoin.base_backup is off: the other nodes would make no copies",
-                "set it to true; it can be turned off again afterwards")
+                "CopiesAllowed", CheckStatus.Failed, "rejoin.base_backup is off, so the other nodes cannot take a base backup",
+                "set rejoin.base_backup = true; you can turn it off again afterwards")
             : facts.Suspended
                 ? new(
                     "CopiesAllowed", CheckStatus.Failed,
-                    "automatic failover is suspended: the agents of the other nodes make no copies meanwhile", "Resume-PgCluster first")
-                : new("CopiesAllowed", CheckStatus.Passed, "the other nodes may make copies");
+                    "the cluster is in maintenance mode, so the other nodes take no base backup", "run Resume-PgCluster first")
+                : new("CopiesAllowed", CheckStatus.Passed, "the other nodes are allowed to take a base backup");
     }
 
     private static IEnumerable<PreflightCheck> Access(ClusterConfig config)
@@ -126,16 +126,16 @@ internal static class NewClusterChecks
         yield return NewServerAccess.HasPasswords(config)
             ? new(
                 "Passwords", CheckStatus.Passed,
-                $"{config.Postgres.User} and {config.Postgres.ReplicationUser} get the passwords of {config.Postgres.PasswordFile} on the "
-                    + $"node; SCRAM over the network")
+                $"the passwords of {config.Postgres.User} and {config.Postgres.ReplicationUser} are read from "
+                    + $"{config.Postgres.PasswordFile} on the node; network logins use SCRAM")
             : remote.Length > 0
                 ? new("Passwords", CheckStatus.Failed,
-                    $"postgres.password_file is empty, and {string.Join(", ", remote)} would let everybody in without a password",
-                    $"name a password file (host:port:database:user:password, mode 0600, on every node) with a line for "
+                    $"postgres.password_file is not set, so {string.Join(", ", remote)} would accept network logins without a password",
+                    $"set postgres.password_file to a file (host:port:database:user:password, mode 0600, on every node) with a line for "
                         + $"{config.Postgres.User} and one for {config.Postgres.ReplicationUser}",
                     Reason.AccessDenied)
                 : new(
-                    "Passwords", CheckStatus.Warning, "postgres.password_file is empty: whoever is on this machine gets in as anybody",
-                    "for anything but a try, name a password file");
+                    "Passwords", CheckStatus.Warning, "postgres.password_file is not set, so any local user can log in as any SQL role",
+                    "set postgres.password_file unless this cluster is only for testing");
     }
 }

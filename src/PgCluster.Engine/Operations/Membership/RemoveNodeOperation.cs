@@ -12,24 +12,24 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
         LockStep();
         if (CommitsWait)
         {
-            Step("policy", $"let no commit wait for {request.Name} any more: others take its place before it goes", [Plan.From!], ToSettle,
-                LeavePolicyAsync, undo: ("let commits wait for it again", TakeBackAsync));
+            Step("policy", $"replace {request.Name} as a synchronous standby", [Plan.From!], ToSettle,
+                LeavePolicyAsync, undo: ("allow it to be a synchronous standby again", TakeBackAsync));
         }
 
         Step(
-            "remove", $"say that {request.Name} is no member any more", [request.Name], Config.Etcd.Timeout, LeaveAsync,
+            "remove", $"remove {request.Name} from the node list in etcd", [request.Name], Config.Etcd.Timeout, LeaveAsync,
             pointOfNoReturn: true);
-        AgentsStep("wait until every agent works without it", facts.Config.Nodes.Where(n => n.Name != request.Name));
+        AgentsStep("wait until every agent has loaded the new node list", facts.Config.Nodes.Where(n => n.Name != request.Name));
         if (request.StopServer)
         {
-            Step("stop", "its agent stops its server: wait until that streams no more", [request.Name], Options.FollowTimeout, StopAsync);
+            Step("stop", "wait until the node's agent has stopped PostgreSQL", [request.Name], Options.FollowTimeout, StopAsync);
         }
     });
 
     private async Task<string> LeavePolicyAsync(CancellationToken cancellationToken)
     {
-        // Whoever may not lead is not waited for: the leader's agent lets others take its place before it takes this one off the list.
-        await WriteAsync("not to lead", now => now with { NoFailover = true, By = Actor }, cancellationToken);
+        // A no_failover node cannot be a synchronous standby, so the leader's agent adds a replacement and then removes this node.
+        await WriteAsync("marked no_failover", now => now with { NoFailover = true, By = Actor }, cancellationToken);
         return await UnwaitedAsync(cancellationToken);
     }
 
@@ -38,11 +38,11 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
         if ((await Store.GetLeaderAsync(cancellationToken))?.Node == request.Name)
         {
             throw new PgClusterException(
-                Reason.PlanStale, $"{request.Name} has taken the lead meanwhile") { Target = request.Name, IsUndoSafe = true };
+                Reason.PlanStale, $"{request.Name} became the leader after planning") { Target = request.Name, IsUndoSafe = true };
         }
 
         return await WriteAsync(
-            "no member", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor },
+            "removed", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor },
             cancellationToken);
     }
 
@@ -51,10 +51,10 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
         await UntilAsync(
             Options.FollowTimeout,
             reports => reports.FirstOrDefault(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary }) is not { } primary
-                ? "no primary reports"
-                : primary.Postgres.Standbys.Any(s => s.Name == request.Name) ? $"{request.Name} streams still"
+                ? "no agent reports a running primary"
+                : primary.Postgres.Standbys.Any(s => s.Name == request.Name) ? $"{request.Name} is still streaming"
                 : null,
             cancellationToken);
-        return $"{request.Name} streams no more";
+        return $"{request.Name} has stopped streaming";
     }
 }

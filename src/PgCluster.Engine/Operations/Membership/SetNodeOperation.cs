@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Operations;
 internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file, SetNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {
-    protected override string NothingToDo => $"nothing of {request.Name} would change";
+    protected override string NothingToDo => $"{request.Name} already has these settings";
 
     public override OperationPlan Decide(MembershipFacts facts) => MakePlan(MembershipChecks.Set(facts, request), () =>
     {
@@ -14,14 +14,14 @@ internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file,
         if (NodeSettings.Differences(node, changed) is { Count: > 0 } differences)
         {
             Step("set", string.Join(", ", differences), [node.Name], Options.LockTimeout,
-                WriteLocked("so", now => NodeSettings.Change(now, MembershipChecks.RecordOf(request))),
-                undo: ("take that back", TakeBackAsync));
-            AgentsStep("wait until every agent works with it", facts.Config.Nodes);
+                WriteLocked("saved", now => NodeSettings.Change(now, MembershipChecks.RecordOf(request))),
+                undo: ("revert the change", TakeBackAsync));
+            AgentsStep("wait until every agent has loaded the new settings", facts.Config.Nodes);
         }
 
         if (changed.NoFailover && !node.NoFailover && CommitsWait && Plan.From is { } primary && primary != node.Name)
         {
-            Step("synchronous", $"wait until no commit waits for {node.Name} any more: others take its place before it goes", [primary],
+            Step("synchronous", $"wait until {node.Name} is replaced as a synchronous standby", [primary],
                 ToSettle, UnwaitedAsync);
         }
     });

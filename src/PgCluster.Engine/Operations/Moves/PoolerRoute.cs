@@ -50,7 +50,7 @@ internal sealed class PoolerRoute : IClientRoute
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                "a route for clients needs a host name or address, a port from 1 to 65535, and the names of both databases");
+                "repointing the poolers requires a host name or address, a port from 1 to 65535, and the names of both databases");
         }
 
         _store = store;
@@ -70,7 +70,7 @@ internal sealed class PoolerRoute : IClientRoute
     /// <summary>What is known of the two servers.</summary>
     public MoveServers Servers { get; init; } = new();
 
-    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("prepare comes first");
+    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("PrepareAsync has not run yet");
 
     /// <summary>
     /// Takes the cluster's lock, so that no failover happens meanwhile, looks at every pooler, announces the redirect, and waits until
@@ -81,13 +81,14 @@ internal sealed class PoolerRoute : IClientRoute
         _lock ??= await _store.AcquireLockAsync(
             _keys.Lock,
             new LockHolder(
-                _holder, _back ? $"switchover back from {_redirect}" : $"switchover of {_redirect.SourceDatabase} to {_redirect}"),
+                _holder,
+                _back ? $"rollback of the database move to {_redirect}" : $"database move of {_redirect.SourceDatabase} to {_redirect}"),
             _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken);
         var current = MemberOverlay.Apply(_config, await Members.ReadAsync(_store, cancellationToken));
         _poolers = await PoolerGroup.FindAsync(_store, _peers, current, cancellationToken);
         if (_poolers.Names.Count == 0)
         {
-            throw new PgClusterException(Reason.PoolerNotFound, $"cluster {_config.Name} has no pooler that its clients could be led by");
+            throw new PgClusterException(Reason.PoolerNotFound, $"cluster {_config.Name} has no pooler to repoint");
         }
 
         var entry = await _store.GetAsync(StoreKeys.Redirect, cancellationToken);
@@ -99,7 +100,7 @@ internal sealed class PoolerRoute : IClientRoute
                 || (_standing.Target != _redirect.Target && (_standing.RunId, _standing.Database) != (_redirect.RunId, _redirect.Database)))
             {
                 throw new PgClusterException(
-                    Reason.PreflightFailed, $"the clients of {_config.Name} are not led to {_redirect} but to {Now(entry)}");
+                    Reason.PreflightFailed, $"the poolers of {_config.Name} point to {Now(entry)}, not to {_redirect}");
             }
         }
         else
@@ -108,7 +109,7 @@ internal sealed class PoolerRoute : IClientRoute
             if ((entry is not null && _standing is null) || (before is not null && !IsSource(before)))
             {
                 throw new PgClusterException(
-                    Reason.PreflightFailed, $"the clients of {_config.Name} have left it already: they are led to {Now(entry)}");
+                    Reason.PreflightFailed, $"the poolers of {_config.Name} already point to {Now(entry)}");
             }
 
             var identity = await _store.GetAsync(StoreKeys.Cluster, cancellationToken);
@@ -120,23 +121,25 @@ internal sealed class PoolerRoute : IClientRoute
             var pooler = await _poolers.Keeper(name).GetAsync(cancellationToken);
             if (pooler.State != PoolerState.Active)
             {
-                throw new PgClusterException(Reason.PreflightFailed, $"it is {pooler.State} already: {pooler.Evidence}") { Target = name };
+                throw new PgClusterException(
+                    Reason.PreflightFailed, $"the pooler is already {pooler.State}: {pooler.Evidence}") { Target = name };
             }
 
             if (pooler.Obstacle is { } obstacle)
             {
-                throw new PgClusterException(Reason.PreflightFailed, $"it cannot be paused: {obstacle}") { Target = name };
+                throw new PgClusterException(Reason.PreflightFailed, $"the pooler cannot be paused: {obstacle}") { Target = name };
             }
 
             if (pooler.IsPgcm)
             {
                 throw new PgClusterException(
-                    Reason.ForeignAgent, "pgsql-cluster-manager's agent keeps it, and its proxy tracks the primary only") { Target = name };
+                    Reason.ForeignAgent,
+                    "the pooler is controlled by pgsql-cluster-manager, which can only point it to the primary") { Target = name };
             }
         });
         if (_back || (_standing is { State: RedirectState.Active } && _standing.RunId == _redirect.RunId))
         {
-            return $"{_poolers.Names.Count} poolers lead to {_redirect}";
+            return $"{_poolers.Names.Count} poolers point to {_redirect}";
         }
 
         // What an earlier run left pending is replaced: the pointer in the source database names this run by now.
@@ -146,11 +149,13 @@ internal sealed class PoolerRoute : IClientRoute
             [new StoreOperation.Put(StoreKeys.Redirect, _redirect.ToJson())], cancellationToken);
         if (!announced.Succeeded)
         {
-            throw new PgClusterException(Reason.LockLost, "the lock was gone, or the redirect changed, before it could be announced");
+            throw new PgClusterException(
+                Reason.LockLost,
+                "could not record the pending redirect: the cluster lock was lost, or another caller changed the redirect");
         }
 
         await WaitForRehearsalAsync(cancellationToken);
-        return $"{_poolers.Names.Count} poolers could be led to {_redirect}";
+        return $"{_poolers.Names.Count} poolers can be repointed to {_redirect}";
     }
 
     /// <summary>
@@ -159,7 +164,7 @@ internal sealed class PoolerRoute : IClientRoute
     /// </summary>
     public async Task<string> StopAsync(CancellationToken cancellationToken)
     {
-        var held = _lock ?? throw new InvalidOperationException("prepare comes first");
+        var held = _lock ?? throw new InvalidOperationException("PrepareAsync has not run yet");
         var options = _config.Failover;
         _stopped = true;
         _stoppedAt = _time.GetTimestamp();
@@ -175,16 +180,17 @@ internal sealed class PoolerRoute : IClientRoute
         }
         catch (OperationCanceledException e) when (held.Lost.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.LockLost, "the lease of the cluster's lock ended", e);
+            throw new PgClusterException(Reason.LockLost, "the lease of the cluster lock expired", e);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.StepTimeout, "pause_timeout + migrate_timeout are over and not every pooler is paused", e);
+            throw new PgClusterException(
+                Reason.StepTimeout, "not every pooler was paused within failover.pause_timeout + failover.migrate_timeout", e);
         }
 
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{Poolers.Names.Count} poolers paused, each for {options.PauseExpiry.TotalSeconds:0.###} s at most");
+            $"{Poolers.Names.Count} poolers paused for at most {options.PauseExpiry.TotalSeconds:0.###} s");
     }
 
     /// <summary>
@@ -219,7 +225,7 @@ internal sealed class PoolerRoute : IClientRoute
         await TryAsync(_announced && !_switched, async () =>
         {
             done.Add(await RedirectRecord.RemoveAsync(_store, _redirect.RunId, RedirectState.Pending, cancellationToken)
-                ? "announcement taken back" : "no announcement to take back");
+                ? "pending redirect removed" : "no pending redirect to remove");
             _announced = false;
         });
         await TryAsync(_stopped, () => ResumeAsync(done, cancellationToken));
@@ -250,10 +256,10 @@ internal sealed class PoolerRoute : IClientRoute
 
     private static string Now(StoreEntry? entry) => entry is null ? "the primary" : Redirect.FromJson(entry.Value) switch
     {
-        null => "a place that this version cannot read",
+        null => "a destination that this version cannot read",
         { State: RedirectState.Pending } pending =>
-            $"{pending.Before?.ToString() ?? "the primary"}, with {pending} announced by run {pending.RunId}",
-        var active => $"{active} by run {active.RunId}",
+            $"{pending.Before?.ToString() ?? "the primary"} (database move {pending.RunId} to {pending} is pending)",
+        var active => $"{active} (database move {active.RunId})",
     };
 
     private bool IsSource(Redirect standing) =>
@@ -278,7 +284,7 @@ internal sealed class PoolerRoute : IClientRoute
     private async Task<PrimaryAddress> ServerOfAsync(Redirect? redirect, CancellationToken cancellationToken) =>
         redirect is { InCluster: false } ? redirect.Target.Address
         : PrimaryAddress.TryParse((await _store.GetAsync(_keys.Primary, cancellationToken))?.Value, out var primary) ? primary
-        : throw new PgClusterException(Reason.NoPrimary, $"cluster {_config.Name} publishes no primary that clients could be led to");
+        : throw new PgClusterException(Reason.NoPrimary, $"cluster {_config.Name} has no published primary to point the poolers to");
 
     private async Task WaitForRehearsalAsync(CancellationToken cancellationToken)
     {
@@ -293,7 +299,7 @@ internal sealed class PoolerRoute : IClientRoute
             {
                 throw new PgClusterException(
                     Reason.PreflightFailed,
-                    $"pooler {objector.Pooler} could not be led to {_redirect}: {objector.Objection}") { Target = objector.Pooler };
+                    $"pooler {objector.Pooler} cannot be repointed to {_redirect}: {objector.Objection}") { Target = objector.Pooler };
             }
 
             var silent = Poolers.Names.Except(rehearsed.Select(r => r.Pooler), StringComparer.Ordinal).ToArray();
@@ -305,10 +311,10 @@ internal sealed class PoolerRoute : IClientRoute
             if (_time.GetElapsedTime(began) > patience)
             {
                 var why = string.Join("; ", silent.Select(name => $"{name}: {(reports.TryGetValue(name, out var report)
-                    ? report.Error ?? $"its proxy, version {report.Version}, does not try"
-                    : "no proxy is alive")}"));
+                    ? report.Error ?? $"its proxy (version {report.Version}) has not tested the new destination"
+                    : "its proxy is not running")}"));
                 throw new PgClusterException(
-                    Reason.PoolerUnreachable, $"not every pooler could be led to {_redirect}: {why}") { Target = silent[0] };
+                    Reason.PoolerUnreachable, $"not every pooler can be repointed to {_redirect}: {why}") { Target = silent[0] };
             }
 
             await Task.Delay(LookInterval, _time, cancellationToken);
@@ -330,6 +336,6 @@ internal sealed class PoolerRoute : IClientRoute
         _lock = null;
         await _lockLost.DisposeAsync();
         await held.DisposeAsync();
-        done.Add("lock given back");
+        done.Add("lock released");
     }
 }
