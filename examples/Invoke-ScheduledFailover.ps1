@@ -3,23 +3,25 @@
 
 <#
 .SYNOPSIS
-    Moves the primary and says by its exit code how that went: for schedulers.
+    Runs a planned failover from a scheduler and reports the outcome as an exit code.
 .DESCRIPTION
-    0  the primary was moved
+    Exit codes:
+
+    0  the failover succeeded
     2  the failover was refused; nothing was changed
-    3  the failover was rolled back; the old primary serves
-    4  a person has to look
-    5  the cluster could not be asked
+    3  the failover was rolled back; the primary is unchanged
+    4  the failover is incomplete and needs an operator
+    5  the cluster could not be reached, or the configuration is invalid
 #>
 [CmdletBinding()]
 param(
     # The cluster's configuration file.
     [Parameter(Mandatory)] [string] $ConfigFile,
 
-    # The node to promote; the best candidate when it is not given.
+    # The node to promote. The default is the best candidate.
     [string] $Target,
 
-    # Why, for the history.
+    # The reason to record in the cluster history.
     [string] $Reason = 'scheduled'
 )
 

@@ -3,18 +3,18 @@
 
 <#
 .SYNOPSIS
-    A three-node cluster on this machine, sixteen writers, and a failover that none of them notices.
+    Runs a planned failover under load on a local three-node cluster.
 .DESCRIPTION
-    A runbook as an operator would write it: the failover is rehearsed, run under load, judged by what clients saw, and confirmed by the state of
-    the nodes afterwards. Whatever happens, the playground is taken away again.
+    Creates a playground, shows the failover plan, and runs the failover while test clients write. The exit code is 1 if the failover
+    fails, a client sees an error, or a commit is lost or duplicated. The playground is always removed at the end.
 .EXAMPLE
     ./examples/demo.ps1
 
-    With the module installed.
+    Uses the installed module.
 .EXAMPLE
-    ./examples/demo.ps1 -Module ./artifacts/module/PgCluster/0.1.0/PgCluster.psd1
+    ./examples/demo.ps1 -Module (Get-Item ./artifacts/module/PgCluster/*/PgCluster.psd1).FullName
 
-    With a module that was just packed by build.ps1 -Task Pack.
+    Uses the module that ./build.sh pack has built.
 #>
 [CmdletBinding()]
 param(
@@ -24,7 +24,7 @@ param(
     [ValidateRange(1, 1000)]
     [int] $Writers = 16,
 
-    # End with one JSON object on standard output; everything else goes to standard error.
+    # Write the result to standard output as one JSON object, and all other output to standard error.
     [switch] $Json
 )
 
@@ -50,10 +50,10 @@ try {
     Connect-PgCluster -ConfigFile $cluster.ConfigFile | Out-Null
     Get-PgClusterNode | Show
 
-    'What a failover would do, and whether it may:' | Show
+    'The failover plan (dry run):' | Show
     Invoke-PgFailover -WhatIf | Show
 
-    "The same, under $Writers writers:" | Show
+    "The failover, with $Writers clients writing:" | Show
     $report, $gap = Measure-PgWriteGap -Writers $Writers -PassThru -ScriptBlock {
         Invoke-PgFailover -Reason 'demo' -Confirm:$false
     }
@@ -85,7 +85,7 @@ try {
     }
 }
 finally {
-    # Ctrl+C comes here too.
+    # This also runs after Ctrl+C.
     Get-PgPlayground | Where-Object Name -EQ $playground | Remove-PgPlayground -Confirm:$false
 }
 

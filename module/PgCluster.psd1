@@ -5,11 +5,11 @@
     Author                 = 'PgCluster contributors'
     CompanyName            = 'PgCluster contributors'
     Copyright              = '(c) PgCluster contributors. Licensed under the Apache License 2.0.'
-    Description            = 'PostgreSQL high availability that can be scripted: planned failovers without client errors, rehearsed with -WhatIf, applications moved to another database with seconds of blocking, and clusters as objects. Works with PostgreSQL 14+, PgBouncer and etcd.'
+    Description            = 'Scriptable high availability for PostgreSQL: automatic failover, planned failovers that pause PgBouncer instead of disconnecting clients, rolling maintenance and online database moves. Works with PostgreSQL 14 or later, PgBouncer and etcd.'
     PowerShellVersion      = '7.6'
     CompatiblePSEditions   = @('Core')
 
-    # The model first: cmdlets and output share it with everybody. Everything else is in bin/deps, in a load context of its own.
+    # Scripts use the types of the model, so it is loaded into the default context. The assemblies in bin/deps have their own.
     RequiredAssemblies     = @('bin/PgCluster.Model.dll')
     NestedModules          = @('bin/PgCluster.Cmdlets.dll')
     TypesToProcess         = @('PgCluster.Types.ps1xml')

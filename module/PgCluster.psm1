@@ -1,2 +1,2 @@
-# The cmdlets are compiled: bin/PgCluster.Cmdlets.dll is a nested module of this one, and the manifest says what is exported.
+# The cmdlets are compiled: bin/PgCluster.Cmdlets.dll is a nested module, and the manifest lists the exports.
 Set-StrictMode -Version Latest

@@ -13,8 +13,9 @@ public sealed class CompletePgSwitchoverCommand : SwitchoverCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var change = $"End the way back of the switchover from {Switchover.Source} to {Switchover.Target}: there is no rollback after this";
-        if ((await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Switchover")).Yes)
+        var change = $"Complete the database move from {Switchover.Source} to {Switchover.Target}. "
+            + "Reverse replication stops, and a rollback is no longer possible";
+        if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Complete-PgSwitchover")).Yes)
         {
             await pipeline.WriteAsync(await Switchover.CompleteAsync(cancellationToken));
         }

@@ -64,22 +64,22 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     {
         if (_file is null && !_overrides.ContainsKey("cluster.name") && !ClusterConfiguration.IsInEnvironment)
         {
-            throw new PgClusterException(Reason.InvalidConfiguration, "No cluster name or configuration file was given.")
+            throw new PgClusterException(Reason.InvalidConfiguration, "no cluster name or configuration file was specified")
             {
                 Remedy =
-                    "Run Connect-PgCluster with a name or a file, or set PGCLUSTER_CONFIG_FILE. New-PgClusterConfig writes a file; "
-                        + "New-PgPlayground makes a cluster to try.",
+                    "pass a cluster name or a file to Connect-PgCluster, or set PGCLUSTER_CONFIG_FILE; "
+                    + "to create a file run New-PgClusterConfig, and to create a test cluster run New-PgPlayground",
             };
         }
 
         var session = PgClusterSession.Open(_file, _overrides);
         _sessions.Add(session);
         pipeline.Verbose(
-            $"Opened cluster '{session.Cluster}' from {session.ConfigFile ?? "the environment"}: "
-                + $"nodes {string.Join(", ", session.Nodes)}.");
+            $"Opened cluster '{session.Cluster}' from {session.ConfigFile ?? "the environment"} "
+            + $"with nodes {string.Join(", ", session.Nodes)}.");
         if (session is { Nodes: [], ConfigFile: { } file })
         {
-            pipeline.Warning($"{file} names no nodes: add a [[nodes]] table for each PostgreSQL server.");
+            pipeline.Warning($"{file} lists no nodes. Add a [[nodes]] table for each PostgreSQL server.");
         }
 
         await pipeline.WriteAsync(session);

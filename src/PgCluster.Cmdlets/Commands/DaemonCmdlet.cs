@@ -15,18 +15,18 @@ public abstract class DaemonCmdlet : ClusterCmdlet
         var (all, silent) = await Cluster.GetDaemonsAsync(cancellationToken);
         foreach (var error in silent)
         {
-            pipeline.Warning($"Cannot list the daemons of a machine: {error.Message}");
+            pipeline.Warning($"Could not list the daemons of one host: {error.Message}");
         }
 
         var (found, missing) = NamePattern.Select(all, names, d => d.Name);
-        var others = all.Count == 0 ? "no daemon answers" : $"it has {string.Join(", ", all.Select(d => d.Name).Distinct())}";
+        var others = all.Count == 0 ? "no daemon responds" : $"available: {string.Join(", ", all.Select(d => d.Name).Distinct())}";
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                PgCluster.Reason.InvalidArgument, $"Cluster '{Session.Cluster}' has no daemon '{name}'; {others}.")
+                PgCluster.Reason.InvalidArgument, $"cluster '{Session.Cluster}' has no daemon '{name}' ({others})")
             {
                 Target = name,
-                Remedy = "List the daemons with Get-PgDaemon."
+                Remedy = "run Get-PgDaemon to list the daemons"
             }));
         }
 

@@ -23,7 +23,7 @@ public sealed class DisconnectPgClusterCommand : AsyncPgCmdlet
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var session = Connection ?? _sessions.Default
-            ?? throw ErrorTable.Own(ErrorTable.NotConnected, "No cluster is connected in this runspace.");
+            ?? throw ErrorTable.Own(ErrorTable.NotConnected, "no cluster is connected in this runspace");
         _sessions.Remove(session);
         await session.CloseAsync();
         pipeline.Verbose($"Closed session {session.Id} of cluster '{session.Cluster}'.");

@@ -42,7 +42,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
         _path = await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path));
         if (File.Exists(_path) && !Force)
         {
-            throw ErrorTable.Own(ErrorTable.FileExists, $"{_path} exists: give -Force to overwrite it.", _path);
+            throw ErrorTable.Own(ErrorTable.FileExists, $"{_path} already exists; use -Force to overwrite it", _path);
         }
 
         Write(() => (File.Exists(_path) ? File.OpenWrite(_path) : File.Create(_path, 1, FileOptions.DeleteOnClose)).Dispose());
@@ -63,7 +63,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
                     break;
                 case not null when Month is not null:
                     throw new PgClusterException(
-                        Reason.InvalidArgument, "-Month reads the history itself: pipe in nothing but clusters, or leave it out.");
+                        Reason.InvalidArgument, "with -Month, only clusters are accepted as input; remove -Month or the other input");
                 case OperationReport operation:
                     await _report.AddAsync(operation, ClusterIfConnected(), cancellationToken);
                     break;
@@ -75,7 +75,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
                     break;
                 case not null when _skipped.Add(item.GetType()):
                     // No error: it would cost the report of an operation that cannot be repeated.
-                    pipeline.Warning($"Input of the type {item.GetType().Name} is left out of the report.");
+                    pipeline.Warning($"Input of type {item.GetType().Name} is not supported and is omitted from the report.");
                     break;
             }
         }
@@ -86,8 +86,8 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
     {
         var page = _report.ToHtml() ?? throw new PgClusterException(
             Reason.InvalidArgument,
-            "No operation, check or cluster came in. Measure-PgWriteGap needs -PassThru, Start-PgSwitchover -Wait, "
-                + "and Test-PgCluster -Detailed.");
+            "the input contains no operation report, check or cluster; "
+            + "use Measure-PgWriteGap -PassThru, Start-PgSwitchover -Wait or Test-PgCluster -Detailed");
         if (!(await pipeline.ShouldProcessAsync($"Write the report to {_path}.", $"Write the report to {_path}?", "Export a report")).Yes)
         {
             return;
@@ -108,7 +108,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"{_path} cannot be written: {e.Message}", _path);
+            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"could not write {_path}: {e.Message}", _path);
         }
     }
 

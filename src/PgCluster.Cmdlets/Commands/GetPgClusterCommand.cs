@@ -39,7 +39,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                "-Name cannot be combined with -Connection, -ConfigFile or pipeline input.") { Remedy = "Give only one of them." };
+                "-Name cannot be combined with -Connection, -ConfigFile or pipeline input") { Remedy = "specify only one of them" };
         }
     }
 
@@ -78,7 +78,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
             async (i, token) =>
             {
                 var session = _chosen[i];
-                pipeline.Verbose($"Asking etcd and the agents of cluster '{session.Cluster}'.");
+                pipeline.Verbose($"Querying etcd and the agents of cluster '{session.Cluster}'.");
                 try
                 {
                     answers[i] = await session.Use().GetClusterAsync(token);
@@ -86,13 +86,14 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
                 catch (PgClusterException e) when (Name is not null || answers.Length > 1)
                 {
                     await pipeline.WriteErrorAsync(ErrorTable.ToRecord(
-                        new PgClusterException(e.Reason, $"Cluster '{session.Cluster}': {e.Message}", e) { Target = session.Cluster }));
+                        new PgClusterException(e.Reason, $"cluster '{session.Cluster}': {e.Message}", e) { Target = session.Cluster }));
                 }
             });
         while (await Task.WhenAny(asking, Task.Delay(TimeSpan.FromSeconds(1), CancellationToken.None)) != asking)
         {
             pipeline.Progress(new ProgressRecord(
-                ActivityId, "Asking etcd and the agents", $"Waiting for {string.Join(", ", _chosen.Where((_, i) => answers[i] is null))}"));
+                ActivityId, "Querying etcd and the agents",
+                $"Waiting for {string.Join(", ", _chosen.Where((_, i) => answers[i] is null))}"));
         }
 
         await asking;

@@ -49,7 +49,7 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
         {
             await pipeline.WriteErrorAsync(
                 ErrorTable.Own(
-                    ErrorTable.OperationNotFound, $"The history of cluster '{Session.Cluster}' has no operation '{id}'.", id).Record);
+                    ErrorTable.OperationNotFound, $"the history of cluster '{Session.Cluster}' has no operation '{id}'", id).Record);
         }
     }
 }

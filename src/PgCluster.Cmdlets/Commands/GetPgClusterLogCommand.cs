@@ -39,7 +39,7 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
         var span = Duration ?? (Operation is null ? TimeSpan.FromMinutes(5) : TimeSpan.FromSeconds(15));
         if (span < TimeSpan.Zero || span > TimeSpan.FromDays(365))
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"-Duration is {span}; expected 0 to 365 days, such as 30s or 2h.");
+            throw new PgClusterException(Reason.InvalidArgument, $"-Duration is {span}; expected 0 to 365 days, such as 30s or 2h");
         }
 
         var diagnostics = await Cluster.GetDiagnosticsAsync(cancellationToken);

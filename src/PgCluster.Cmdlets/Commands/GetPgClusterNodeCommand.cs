@@ -19,7 +19,7 @@ public sealed class GetPgClusterNodeCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Asking the agents of cluster '{Session.Cluster}'.");
+        pipeline.Verbose($"Querying the agents of cluster '{Session.Cluster}'.");
         var (nodes, suspension) = await Cluster.GetNodesAndSuspensionAsync(cancellationToken);
         var (found, missing) = NamePattern.Select(nodes, NamesBelow(Name), n => n.Name);
         foreach (var node in found)

@@ -33,7 +33,7 @@ public sealed class GetPgClusterSessionCommand : AsyncPgCmdlet
         {
             await pipeline.WriteErrorAsync(ErrorTable.Own(
                 ErrorTable.NotConnected with { RecommendedAction = "Run Connect-PgCluster first." },
-                $"No cluster '{name}' is connected in this runspace.", name).Record);
+                $"cluster '{name}' is not connected in this runspace", name).Record);
         }
     }
 }

@@ -19,7 +19,7 @@ public sealed class GetPgDaemonCommand : DaemonCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Asking the agents and proxies of cluster '{Session.Cluster}'.");
+        pipeline.Verbose($"Querying the agents and proxies of cluster '{Session.Cluster}'.");
         foreach (var daemon in await FindAsync(NamesBelow(Name), pipeline, cancellationToken))
         {
             await pipeline.WriteAsync(daemon);

@@ -21,7 +21,7 @@ public sealed class GetPgNodeHealthCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Looking at the nodes of cluster '{Session.Cluster}' and waiting for its observers.");
+        pipeline.Verbose($"Probing the nodes of cluster '{Session.Cluster}' and waiting for its health observers.");
         var (found, missing) = NamePattern.Select(await Cluster.GetNodeHealthAsync(cancellationToken), NamesBelow(Name), n => n.Name);
         foreach (var node in found)
         {

@@ -19,7 +19,7 @@ public sealed class GetPgPoolerCommand : PoolerCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Asking the keepers of the poolers of cluster '{Session.Cluster}'.");
+        pipeline.Verbose($"Querying the pooler controllers of cluster '{Session.Cluster}'.");
         foreach (var pooler in await FindAsync(NamesBelow(Name), pipeline, cancellationToken))
         {
             await pipeline.WriteAsync(pooler);

@@ -14,7 +14,7 @@ public sealed class GetPgQuorumCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Waiting for the observers of cluster '{Session.Cluster}'.");
+        pipeline.Verbose($"Waiting for the health observers of cluster '{Session.Cluster}'.");
         await pipeline.WriteAsync(await Cluster.GetQuorumAsync(cancellationToken));
     }
 }

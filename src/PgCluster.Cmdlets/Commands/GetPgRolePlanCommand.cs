@@ -67,7 +67,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var members = _path is null ? _members : await OfflineRolePlan.ReadFileAsync(_path, cancellationToken);
-        pipeline.Verbose($"Planning the roles of {members.Count} members on paper.");
+        pipeline.Verbose($"Calculating the replication roles of {members.Count} members.");
         await pipeline.WriteAsync(OfflineRolePlan.Plan(
             members, new RoleRequest { Voters = Voters, StandBys = StandBys, Mode = Mode, MaxSteps = MaxSteps }, Handover));
     }
@@ -95,8 +95,8 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
             case string text:
                 throw new PgClusterException(
                     Reason.InvalidArgument,
-                    $"'{(text.Length > 40 ? text[..40] + "..." : text)}' is text and no member: "
-                        + $"turn JSON into objects with ConvertFrom-Json, or give a file to -Path");
+                    $"'{(text.Length > 40 ? text[..40] + "..." : text)}' is a string, not a member object; "
+                    + "convert JSON with ConvertFrom-Json, or pass a file to -Path");
             default:
                 _members.Add(OfflineRolePlan.Read(given.Properties.Select(p => Field(p.Name, p.Value))));
                 break;

@@ -30,7 +30,7 @@ public sealed class GetPgSyncedNodeCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Looking at the nodes of cluster '{Session.Cluster}'.");
+        pipeline.Verbose($"Probing the nodes of cluster '{Session.Cluster}'.");
         var node = await Cluster.FindReadNodeAsync(
             new ReadRequest
             {

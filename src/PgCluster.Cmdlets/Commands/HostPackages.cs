@@ -10,5 +10,5 @@ internal static class HostPackages
     public static string[] Choose(string? file) => file is null ? ModuleFiles.Packages
         : File.Exists(file) && Path.GetFileName(file).Split('_') is ["pgcluster", _, _] ? [file]
         : throw new PgClusterException(
-            Reason.InvalidArgument, $"{file} does not exist, or is not named pgcluster_VERSION_ARCHITECTURE.deb.") { Target = file };
+            Reason.InvalidArgument, $"{file} does not exist, or is not named pgcluster_VERSION_ARCHITECTURE.deb") { Target = file };
 }

@@ -67,8 +67,8 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
         }
 
         var change = New
-            ? $"Make cluster '{plan.Cluster}' with primary {plan.To}"
-            : $"Take cluster '{plan.Cluster}' with primary {plan.To} under management";
+            ? $"Create cluster '{plan.Cluster}' with primary {plan.To}"
+            : $"Adopt cluster '{plan.Cluster}' with primary {plan.To}";
         await new OperationPrompt(pipeline, operation, change).RunAsync(cancellationToken);
     }
 }

@@ -17,7 +17,9 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var outlook = await Cluster.RehearseElectionAsync(cancellationToken);
-        var change = $"Let {outlook.Winner ?? "nobody"} lead cluster '{outlook.Cluster}': {outlook.Evidence}";
+        var change = outlook.Winner is null
+            ? $"Hold an election in cluster '{outlook.Cluster}', which no node can win: {outlook.Evidence}"
+            : $"Elect {outlook.Winner} as the leader of cluster '{outlook.Cluster}': {outlook.Evidence}";
         var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgElection");
         if (whatIf)
         {
@@ -32,19 +34,19 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
         if (outlook.Leader is { } leader)
         {
             throw new PgClusterException(
-                PgCluster.Reason.PlanStale, $"{leader} leads cluster '{outlook.Cluster}': there is nothing to elect.")
+                PgCluster.Reason.PlanStale, $"no election is needed: {leader} is the leader of cluster '{outlook.Cluster}'")
             {
                 Target = leader,
-                Remedy = "To move the primary, run Invoke-PgFailover."
+                Remedy = "run Invoke-PgFailover to change the primary"
             };
         }
 
         if (outlook.Winner is null)
         {
-            // Without a target the failover would choose by itself, and not as the vote did.
+            // Without a target the failover would select its own candidate, which the election has rejected.
             throw new PgClusterException(
                 PgCluster.Reason.NoEligibleCandidate,
-                $"Nobody can lead cluster '{outlook.Cluster}': {outlook.Evidence}.") { Target = outlook.Cluster };
+                $"no node can become the leader of cluster '{outlook.Cluster}': {outlook.Evidence}") { Target = outlook.Cluster };
         }
 
         var request = new FailoverRequest { Target = outlook.Winner, Force = true, Why = Reason, Actor = Caller.Name };
@@ -52,8 +54,8 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
         await new OperationPrompt(pipeline, operation, $"Election in {outlook.Cluster}")
         {
             Summary = report => report.Error is null
-                ? $"{report.NewPrimary} leads '{report.Cluster}'."
-                : $"{outlook.Winner} does not lead '{report.Cluster}': {report.Error}.",
+                ? $"{report.NewPrimary} is now the leader of '{report.Cluster}'."
+                : $"{outlook.Winner} did not become the leader of '{report.Cluster}': {report.Error}.",
         }.CarryOutAsync(cancellationToken);
     }
 }

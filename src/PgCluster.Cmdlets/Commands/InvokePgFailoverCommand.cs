@@ -21,17 +21,19 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
     {
         var operation = await Cluster.PrepareAsync(Request(Reason), cancellationToken);
         var plan = operation.Plan;
-        await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster} from {plan.From ?? "nobody"} to {plan.To}")
+        await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{From(plan)} to {plan.To}")
         {
-            Change = Describe(plan), Summary = Summary, OnStop = ("failover", "what was done is undone"),
+            Change = Describe(plan), Summary = Summary, OnStop = ("failover", "the completed steps will be undone"),
         }.RunAsync(cancellationToken);
     }
+
+    private static string From(OperationPlan plan) => plan.From is null ? "" : $" from {plan.From}";
 
     private static string Summary(OperationReport report) => report.Outcome switch
     {
         OperationOutcome.Succeeded => $"The failover of '{report.Cluster}' succeeded: {report.NewPrimary} is the primary.",
         OperationOutcome.RolledBack =>
-            $"The failover of '{report.Cluster}' was rolled back, {report.NewPrimary ?? "nobody"} is the primary: {report.Error}.",
+            $"The failover of '{report.Cluster}' was rolled back, and {report.NewPrimary ?? "no node"} is the primary: {report.Error}.",
         _ => $"The failover of '{report.Cluster}' needs an operator: {report.Error}.",
     };
 
@@ -40,7 +42,7 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
         var candidate = plan.Candidates.FirstOrDefault(c => c.Node == plan.To);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}' from {plan.From ?? "nobody"} "
+            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}'{From(plan)} "
                 + $"to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: "
                 + $"{OperationPrompt.CountSteps(plan)}{(plan.Forecast is null ? "" : $"; {plan.Forecast}")}");
     }

@@ -18,7 +18,7 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
     /// <summary>Why; others are told.</summary>
     [Parameter(Position = 1)]
     [ValidateNotNullOrEmpty]
-    public string Reason { get; set; } = "handover";
+    public string Reason { get; set; } = "drain";
 
     /// <summary>How long all of it may take.</summary>
     [Parameter]
@@ -42,14 +42,14 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
             pipeline.Verbose($"{plan.Checks[0].Evidence}.");
         }
 
-        await new OperationPrompt(pipeline, operation, $"Handover of {plan.Node} in {plan.Cluster}")
+        await new OperationPrompt(pipeline, operation, $"Drain of {plan.Node} in {plan.Cluster}")
         {
             Change =
-                $"Let node '{plan.Node}' of cluster '{plan.Cluster}' hand "
-                    + $"over{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
+                $"Drain node '{plan.Node}' of cluster '{plan.Cluster}'"
+                + $"{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
             IsDisruptive = plan.To is not null,
-            Summary = report => $"Node '{plan.Node}' of '{plan.Cluster}' has "
-                + $"{(report.Error is null ? "handed over" : $"not handed over: {report.Error}")}.",
+            Summary = report => $"Node '{plan.Node}' of '{plan.Cluster}' was "
+                + $"{(report.Error is null ? "drained" : $"not drained: {report.Error}")}.",
         }.RunAsync(cancellationToken);
     }
 }

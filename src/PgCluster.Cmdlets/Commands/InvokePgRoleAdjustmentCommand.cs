@@ -32,19 +32,19 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
         {
             throw new PgCmdletException(ErrorTable.ToRecord(
                 e,
-                remedy: "Change that option in the agents' configuration, or leave the roles as they are. "
-                    + "Get-PgRolePlan shows a plan either way."));
+                remedy: "change that option in the agents' configuration, or run Get-PgRolePlan to calculate a plan without applying it"));
         }
 
         if (plan.Changes.Count == 0)
         {
-            pipeline.Verbose($"The roles of cluster '{Cluster.Name}' are as asked for, or as near to that as its nodes allow.");
+            pipeline.Verbose($"The replication roles of cluster '{Cluster.Name}' need no change.");
             await pipeline.WriteAsync(plan);
             return;
         }
 
         var change =
-            $"Adjust the roles of cluster '{Cluster.Name}': {string.Join(", ", plan.Changes.Select(c => $"{c.Node} {c.From} -> {c.To}"))}";
+            $"Adjust the replication roles of cluster '{Cluster.Name}': "
+            + string.Join(", ", plan.Changes.Select(c => $"{c.Node} {c.From} -> {c.To}"));
         var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgRoleAdjustment");
         if (whatIf)
         {

@@ -57,7 +57,7 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
             await meter.DisposeAsync();
             if (meter.LeftBehind is { } table)
             {
-                pipeline.Announce($"The table {table} of the measurement could not be dropped.");
+                pipeline.Announce($"Could not drop the test table {table}. Drop it manually.");
             }
         }
     }

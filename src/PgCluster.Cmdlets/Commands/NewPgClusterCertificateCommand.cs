@@ -53,8 +53,8 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"Nobody would get a certificate: {_file} has no nodes, "
-                    + $"poolers or operators{(Name is null ? "" : " that -Name matches")}.");
+                $"no certificate to issue: {_file} has no nodes, "
+                + $"poolers or operators{(Name is null ? "" : " that match -Name")}");
         }
 
         if (Days > CertificateFolder.DefaultDays)
@@ -63,7 +63,7 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
                 + "and reports a host name mismatch. Use a smaller -Days if a Mac will connect to the cluster.");
         }
 
-        var what = $"Write {(Force ? "new" : "the missing")} certificates of {string.Join(", ", holders.Select(h => h.Name))} to {_path}";
+        var what = $"Write {(Force ? "new" : "the missing")} certificates for {string.Join(", ", holders.Select(h => h.Name))} to {_path}";
         if (!(await pipeline.ShouldProcessAsync(what, what + "?", "New-PgClusterCertificate")).Yes)
         {
             return;
@@ -78,7 +78,7 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"{_path} was not written: {e.Message}", _path, e);
+            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"could not write {_path}: {e.Message}", _path, e);
         }
     }
 }

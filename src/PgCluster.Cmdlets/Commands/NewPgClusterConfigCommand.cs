@@ -95,11 +95,11 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
         }
         catch (IOException e) when (!Force && File.Exists(_path))
         {
-            throw ErrorTable.Own(ErrorTable.FileExists, $"{_path} already exists.", _path, e);
+            throw ErrorTable.Own(ErrorTable.FileExists, $"{_path} already exists", _path, e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException)
         {
-            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"{_path} was not written: {e.Message}", _path, e);
+            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"could not write {_path}: {e.Message}", _path, e);
         }
 
         await pipeline.WriteAsync(

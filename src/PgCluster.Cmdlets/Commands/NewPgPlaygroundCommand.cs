@@ -66,12 +66,12 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
             ReadyTimeout = TimeoutSec is { } seconds ? TimeSpan.FromSeconds(seconds) : null,
         };
         var hosts = options.Hosts is not null ? $"{Nodes + 1} hosts with {Manager}, " : "";
-        var change = $"Make playground '{Name}' below {manager.BaseDirectory}: {hosts}{Nodes} PostgreSQL servers, "
+        var change = $"Create playground '{Name}' in {manager.BaseDirectory}: {hosts}{Nodes} PostgreSQL servers, "
             + $"{options.EtcdMemberCount} etcd, {Nodes + 1} PgBouncer and their agents"
             + (Tls
                 ? ""
-                : $". Without -Tls every user of this machine can write to its etcd, and so take over its "
-                    + $"servers{(options.Hosts is not null ? " and become root" : "")}");
+                : ". Without -Tls, any user of this machine can write to the playground's etcd and control its "
+                    + $"servers{(options.Hosts is not null ? ", and can become root" : "")}");
         if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "New-PgPlayground")).Yes)
         {
             return;
@@ -79,7 +79,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
 
         var playground = await manager.CreateAsync(
             options,
-            new Steps(pipeline, $"Making playground '{Name}'"),
+            new Steps(pipeline, $"Creating playground '{Name}'"),
             cancellationToken);
         Seen.RememberPlayground(playground.Name);
         await pipeline.WriteAsync(playground);

@@ -12,8 +12,9 @@ public sealed class NewPgSwitchoverCommand : SwitchoverOptionsCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var switchover = Switchover;
-        var change = $"Prepare a switchover from {switchover.Source} to {switchover.Target}: schema pgcluster_switchover in both";
-        if ((await pipeline.ShouldProcessAsync(change, change, "Switchover")).Yes)
+        var change = $"Prepare a database move from {switchover.Source} to {switchover.Target}: "
+            + "create schema pgcluster_switchover in both databases";
+        if ((await pipeline.ShouldProcessAsync(change, change, "New-PgSwitchover")).Yes)
         {
             await pipeline.WriteAsync(await switchover.DefineAsync(Options, cancellationToken));
         }

@@ -31,7 +31,7 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     }
 
     /// <summary>What it is called after Ctrl+C, and what that does before the point of no return.</summary>
-    public (string Name, string Effect) OnStop { get; init; } = ("operation", "what can be undone is undone");
+    public (string Name, string Effect) OnStop { get; init; } = ("operation", "the completed steps will be undone where possible");
 
     /// <summary>True when no step is undone and a second run continues the first. The history has only a run that succeeded.</summary>
     public bool IsResumable { get; init; }
@@ -82,25 +82,25 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         var progress = new OperationProgress(pipeline, operation.Plan, title);
         OperationReport report;
         using (cancellationToken.Register(() => pipeline.Announce(progress.Committed
-            ? $"The {OnStop.Name} is past its point of no return: it goes on to its end."
-            : $"The {OnStop.Name} is being stopped: {(IsResumable ? "finished steps remain" : OnStop.Effect)}.")))
+            ? $"The {OnStop.Name} is past its point of no return and will run to completion."
+            : $"The {OnStop.Name} is being cancelled: {(IsResumable ? "the completed steps stay in effect" : OnStop.Effect)}.")))
         {
             report = await operation.RunAsync(progress, cancellationToken);
         }
 
         if (cancellationToken.IsCancellationRequested)
         {
-            // Nobody takes a report or an error any more. A database move may have no cluster, and so no history.
+            // A stopped pipeline accepts no report or error. A database move may have no cluster, and therefore no history.
             pipeline.Announce(Summary(report) + (operation.Plan.IsDatabaseMove || IsResumable
                 ? ""
-                : $" The report is in the history: Get-PgClusterHistory -Id {report.Id}"));
+                : $" To see the report, run Get-PgClusterHistory -Id {report.Id}"));
             return;
         }
 
         await pipeline.WriteAsync(Result(report));
         if (report.Outcome != OperationOutcome.Succeeded)
         {
-            // Whatever failed first: that a person has to look outweighs it.
+            // The need for an operator is more important than the reason of the first failure.
             var reason = report.Outcome == OperationOutcome.NeedsOperator && !IsResumable
                 ? Reason.NeedsOperator
                 : report.ErrorReason ?? Reason.RolledBack;

@@ -18,7 +18,8 @@ public abstract class PoolerCmdlet : ClusterCmdlet
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
                 Reason.PoolerNotFound,
-                $"Cluster '{Session.Cluster}' has no pooler '{name}'; it has {string.Join(", ", all.Select(p => p.Name))}.")
+                $"cluster '{Session.Cluster}' has no pooler '{name}' (available: "
+                    + $"{string.Join(", ", all.Select(p => p.Name).DefaultIfEmpty("none"))})")
             {
                 Target = name
             }));

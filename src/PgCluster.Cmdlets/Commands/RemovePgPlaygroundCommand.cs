@@ -21,7 +21,7 @@ public sealed class RemovePgPlaygroundCommand : PlaygroundCmdlet
         foreach (var playground in await FindAsync(Name, pipeline, cancellationToken))
         {
             var change =
-                $"Remove playground '{playground.Name}': end its {playground.Processes.Count(p => p.Pid != 0)} processes and delete "
+                $"Remove playground '{playground.Name}': stop its {playground.Processes.Count(p => p.Pid != 0)} processes and delete "
                     + $"{playground.Path}";
             if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Remove-PgPlayground")).Yes)
             {

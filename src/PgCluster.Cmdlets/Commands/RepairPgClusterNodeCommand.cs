@@ -44,7 +44,7 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
         var plan = operation.Details;
         if (operation.Plan.HasNothingToDo)
         {
-            pipeline.Warning($"Node '{plan.Name}' needs no repair: {plan.Why}. -Method Clone makes a new copy all the same.");
+            pipeline.Warning($"Node '{plan.Name}' needs no repair: {plan.Why}. To reinitialize it anyway, use -Method Clone.");
         }
 
         await new OperationPrompt(pipeline, operation, $"Repair of {plan.Name} in {plan.Cluster}")
@@ -55,8 +55,8 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
 
     private static string Summary(OperationReport report) => report.Outcome switch
     {
-        OperationOutcome.Succeeded => $"Node '{report.Node}' streams from {report.NewPrimary}.",
-        OperationOutcome.RolledBack => $"The repair of node '{report.Node}' did not begin: {report.Error}.",
+        OperationOutcome.Succeeded => $"Node '{report.Node}' is streaming from {report.NewPrimary}.",
+        OperationOutcome.RolledBack => $"The repair of node '{report.Node}' did not start: {report.Error}.",
         _ => $"The repair of node '{report.Node}' did not complete: {report.Error}.",
     };
 
@@ -65,20 +65,20 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
         var discards = plan switch
         {
             { Method: RepairMethod.Follow } => "",
-            { DiscardedBytes: 0 } => "; no WAL is discarded",
+            { DiscardedBytes: 0 } => ". No WAL will be discarded",
             { DiscardedBytes: { } bytes, DiscardedFrom: { } from, DiscardedTo: { } to } => string.Create(
                 CultureInfo.InvariantCulture,
-                $"; {bytes} bytes of WAL that only it has are {(plan.KeepCopy ? "put aside" : "discarded")}, {from} to {to} of timeline "
-                    + $"{plan.Timeline}"),
-            _ => $"; an unknown amount of WAL that only it has is {(plan.KeepCopy ? "put aside" : "discarded")}",
+                $". {bytes} bytes of diverged WAL ({from} to {to} on timeline {plan.Timeline}) will be "
+                + $"{(plan.KeepCopy ? "moved aside" : "discarded")}"),
+            _ => $". An unknown amount of diverged WAL will be {(plan.KeepCopy ? "moved aside" : "discarded")}",
         };
         var replaces = plan.Method == RepairMethod.Clone
             ? string.Create(
                 CultureInfo.InvariantCulture,
-                $"; its data directory is {(plan.KeepCopy ? "put aside" : "replaced")} by a "
-                    + $"copy{(plan.CopyBytes is { } size ? $" of {size >> 20} MiB" : "")}")
+                $". The data directory will be {(plan.KeepCopy ? "moved aside and " : "")}replaced by a "
+                + $"base backup{(plan.CopyBytes is { } size ? $" of {size >> 20} MiB" : "")}")
             : "";
-        return $"{plan.Method} node '{plan.Name}' of cluster '{plan.Cluster}' behind {plan.Upstream}, "
-            + $"because {plan.Why}{discards}{replaces}";
+        return $"Repair node '{plan.Name}' of cluster '{plan.Cluster}' as a standby of {plan.Upstream} with method {plan.Method}: "
+            + $"{plan.Why}{discards}{replaces}";
     }
 }

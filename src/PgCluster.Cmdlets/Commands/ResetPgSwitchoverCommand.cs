@@ -11,8 +11,8 @@ public sealed class ResetPgSwitchoverCommand : SwitchoverCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var change = $"Reset the switchover from {Switchover.Source} to {Switchover.Target}";
-        if ((await pipeline.ShouldProcessAsync(change, change, "Switchover")).Yes)
+        var change = $"Reset the database move from {Switchover.Source} to {Switchover.Target}, and delete the copied data from the target";
+        if ((await pipeline.ShouldProcessAsync(change, change, "Reset-PgSwitchover")).Yes)
         {
             await Switchover.ResetAsync(cancellationToken);
             await pipeline.WriteAsync(await Switchover.GetStatusAsync(cancellationToken));

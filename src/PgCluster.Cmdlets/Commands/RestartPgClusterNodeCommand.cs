@@ -65,12 +65,12 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
         var plan = operation.Plan;
         if (plan.HasNothingToDo)
         {
-            pipeline.Verbose($"No node of cluster '{plan.Cluster}' that was asked for waits for a restart.");
+            pipeline.Verbose($"None of the selected nodes of cluster '{plan.Cluster}' has a pending restart.");
         }
 
         await new OperationPrompt(pipeline, operation, $"Restart of {plan.Node} in {plan.Cluster}")
         {
-            Change = $"Restart PostgreSQL of {string.Join(", then ", plan.Targets)} in cluster '{plan.Cluster}': {plan.Steps.Count} steps",
+            Change = $"Restart PostgreSQL on {string.Join(", then ", plan.Targets)} in cluster '{plan.Cluster}': {plan.Steps.Count} steps",
             IsDisruptive = plan.Targets.Contains(plan.From),
             Summary = Summary,
         }.RunAsync(cancellationToken);
@@ -81,9 +81,9 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
         var done = report.DoneOn(StepNames.Restart);
         return report.Outcome switch
         {
-            OperationOutcome.Succeeded => $"{done} of '{report.Cluster}' were restarted.",
-            OperationOutcome.RolledBack => $"The restart of {report.Node} of '{report.Cluster}' did not begin: {report.Error}.",
-            _ => $"The restart of {report.Node} of '{report.Cluster}' was broken off after {done}: {report.Error}.",
+            OperationOutcome.Succeeded => $"Restarted {done} in cluster '{report.Cluster}'.",
+            OperationOutcome.RolledBack => $"The restart of {report.Node} in '{report.Cluster}' did not start: {report.Error}.",
+            _ => $"The restart of {report.Node} in '{report.Cluster}' was aborted (restarted: {done}): {report.Error}.",
         };
     }
 }

@@ -31,7 +31,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
         {
             if (_failed)
             {
-                pipeline.Warning($"Pooler '{pooler.Name}' is left as it is, because one before it could not be restarted.");
+                pipeline.Warning($"Pooler '{pooler.Name}' was skipped because the restart of an earlier pooler failed.");
                 continue;
             }
 
@@ -43,7 +43,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
             {
                 _failed = true;
                 var remedy = e.Reason == Reason.LockHeld && pooler.Lease is not null
-                    ? $"Wait until the pause ends, or end it with Resume-PgPooler {pooler.Name}."
+                    ? $"wait until the pause expires, or run Resume-PgPooler {pooler.Name}"
                     : null;
                 await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e, pooler.Name, remedy));
             }
@@ -56,16 +56,16 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
         var lost = (plan.Dropped, plan.LosePrepared) switch
         {
             (0, 0) => "",
-            (var dropped, 0) => string.Create(CultureInfo.InvariantCulture, $", {dropped} of them under TLS, which are dropped"),
+            (var dropped, 0) => string.Create(CultureInfo.InvariantCulture, $"; {dropped} TLS clients will be disconnected"),
             (var dropped, var prepared) => string.Create(
                 CultureInfo.InvariantCulture,
-                $", {dropped} of them under TLS, which are dropped, and {prepared} with prepared statements, which are lost"),
+                $"; {dropped} TLS clients will be disconnected, and {prepared} clients will lose their prepared statements"),
         };
-        var rolling = plan.Rolling ? $" have left for the other processes on its port{(Force ? ", or were dropped" : "")}" : "";
+        var rolling = plan.Rolling ? $" have moved to the other processes on its port{(Force ? " or were disconnected" : "")}" : "";
         var change = string.Create(
             CultureInfo.InvariantCulture,
-            $"Restart PgBouncer of pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, "
-                + $"{plan.Program}) {(plan.Rolling ? "after" : "under")} its {plan.Clients} clients{rolling}{lost}");
+            $"Restart pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, "
+            + $"{plan.Program}) {(plan.Rolling ? "after" : "and transfer")} its {plan.Clients} clients{rolling}{lost}");
         if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Restart-PgPooler")).Yes)
         {
             return;
@@ -73,7 +73,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
 
         if (lost.Length > 0)
         {
-            pipeline.Warning($"Pooler '{pooler.Name}': of {plan.Clients} clients{lost}.");
+            pipeline.Warning($"Pooler '{pooler.Name}' has {plan.Clients} clients{lost}.");
         }
 
         await pipeline.WriteAsync(await Cluster.RestartPoolerAsync(pooler, Force, cancellationToken));

@@ -33,7 +33,7 @@ public sealed class ResumePgClusterCommand : ClusterCmdlet
         }
         else
         {
-            pipeline.Verbose($"Cluster '{Session.Cluster}' was not suspended.");
+            pipeline.Verbose($"Cluster '{Session.Cluster}' was not in maintenance mode.");
         }
     }
 }

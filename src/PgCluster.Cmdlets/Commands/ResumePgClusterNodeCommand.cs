@@ -37,7 +37,7 @@ public sealed class ResumePgClusterNodeCommand : ClusterCmdlet
         }
         else
         {
-            pipeline.Verbose($"Node '{name}' of cluster '{Session.Cluster}' was in service.");
+            pipeline.Verbose($"Node '{name}' of cluster '{Session.Cluster}' was already in service.");
         }
     }
 }

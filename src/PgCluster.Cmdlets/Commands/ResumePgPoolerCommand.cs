@@ -65,12 +65,14 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
         {
             var wasPaused = await Cluster.ResumePoolerAsync(pooler, LeaseId, budget.Token);
             pipeline.Verbose(
-                wasPaused ? $"Pooler '{pooler.Name}' serves its clients again." : $"Pooler '{pooler.Name}' was not paused by that.");
+                wasPaused
+                    ? $"Pooler '{pooler.Name}' was resumed."
+                    : $"Pooler '{pooler.Name}' was not paused{(LeaseId is null ? "" : $" under lease {LeaseId}")}.");
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(
-                Reason.StepTimeout, $"Pooler '{pooler.Name}' was not resumed within {TimeoutSec} s.", e) { Target = pooler.Name };
+                Reason.StepTimeout, $"pooler '{pooler.Name}' did not resume within {TimeoutSec} s", e) { Target = pooler.Name };
         }
     }
 }

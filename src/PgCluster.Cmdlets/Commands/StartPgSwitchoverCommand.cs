@@ -55,11 +55,11 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
         ClusterConnection? cluster = null;
         var move = await Switchover.PrepareAsync(
             new MoveRequest(Rollback, Reason, Caller.Name) { Cluster = () => cluster }, cancellationToken);
-        var prompt = new OperationPrompt(pipeline, move, $"Switchover from {move.Plan.From} to {move.Plan.To}")
+        var prompt = new OperationPrompt(pipeline, move, $"Database move from {move.Plan.From} to {move.Plan.To}")
         {
             Change = $"Move the application from {move.Plan.From} to {move.Plan.To}: {OperationPrompt.CountSteps(move.Plan)}",
             Summary = Summary,
-            OnStop = ("switchover", "the source stays in charge, and what was copied stays for the next run"),
+            OnStop = ("database move", "the active database does not change, and the copied data is kept for the next run"),
         };
         if (!await prompt.AskAsync())
         {
@@ -89,9 +89,10 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
 
     private static string Summary(OperationReport report) => report.Outcome switch
     {
-        OperationOutcome.Succeeded => $"The switchover succeeded: {report.NewPrimary} is in charge.",
-        OperationOutcome.RolledBack => $"The switchover did not happen, {report.OldPrimary} is in charge: {report.Error}.",
-        _ => $"The switchover needs an operator: {report.Error}.",
+        OperationOutcome.Succeeded => $"The database move succeeded: {report.NewPrimary} is the active database.",
+        OperationOutcome.RolledBack =>
+            $"The database move stopped before the cutover, and {report.OldPrimary} is still active: {report.Error}.",
+        _ => $"The database move needs an operator: {report.Error}.",
     };
 
     private ClusterConnection FindCluster()
@@ -110,6 +111,6 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
 
         return _default?.Use() ?? throw ErrorTable.Own(
             ErrorTable.NotConnected,
-            "No cluster is connected whose poolers could hold the clients back; New-PgSwitchover -Stop ReadOnly or Gate needs none.");
+            "this database move pauses poolers, but no cluster is connected; only -Stop ReadOnly and -Stop Gate work without a cluster");
     }
 }

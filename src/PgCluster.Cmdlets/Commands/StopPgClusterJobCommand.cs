@@ -32,7 +32,7 @@ public sealed class StopPgClusterJobCommand : ClusterCmdlet
     {
         if (await Cluster.FindJobAsync(name, Id, cancellationToken) is not { } job)
         {
-            pipeline.Verbose($"No job runs on node '{name}' of cluster '{Session.Cluster}'.");
+            pipeline.Verbose($"No job is running on node '{name}' of cluster '{Session.Cluster}'.");
             return;
         }
 

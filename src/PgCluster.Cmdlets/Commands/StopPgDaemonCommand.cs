@@ -48,8 +48,8 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
                     + $"{daemon.Connections} connections)");
             var leads = cluster is { Manager: "native", Suspension: null } && daemon.Name == $"supervise-{cluster.Primary}";
             change += leads
-                ? ". It is the primary's agent: unless it is back within leader.ttl, PostgreSQL is stopped there and another node "
-                    + "has to take over"
+                ? ". This is the primary's agent. Unless it is started again within leader.ttl, the software watchdog stops "
+                    + "PostgreSQL and a failover is needed"
                 : "";
             if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Stop-PgDaemon")).Yes
                 || (leads && !await pipeline.ConfirmDisruptionAsync($"{change}\nContinue?")))

@@ -11,13 +11,13 @@ public sealed class StopPgSwitchoverCommand : SwitchoverCmdlet
     /// <summary>Why, for the log.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
-    public string Reason { get; set; } = "an operator called it off";
+    public string Reason { get; set; } = "cancelled by an operator";
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var change = $"Call off the switchover from {Switchover.Source} to {Switchover.Target}";
-        if ((await pipeline.ShouldProcessAsync(change, change, "Switchover")).Yes)
+        var change = $"Cancel the database move from {Switchover.Source} to {Switchover.Target}";
+        if ((await pipeline.ShouldProcessAsync(change, change, "Stop-PgSwitchover")).Yes)
         {
             await Switchover.StopAsync(Reason, cancellationToken);
         }

@@ -29,7 +29,8 @@ public sealed class SuspendPgClusterCommand : ClusterCmdlet
     {
         var standing = await Cluster.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
         var earlier = standing is null ? "" : string.Create(
-            CultureInfo.InvariantCulture, $" (instead of until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})");
+            CultureInfo.InvariantCulture,
+            $" (replaces the suspension until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})");
         var change = string.Create(
             CultureInfo.InvariantCulture,
             $"Suspend automatic failover of cluster '{Session.Cluster}' for {Duration:c}: {Reason}{earlier}");

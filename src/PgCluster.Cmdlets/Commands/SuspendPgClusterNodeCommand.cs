@@ -54,7 +54,7 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
         };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
-        await new OperationPrompt(pipeline, operation, $"Suspension of {name} in {plan.Cluster}")
+        await new OperationPrompt(pipeline, operation, $"Take {name} of {plan.Cluster} out of service")
         {
             Change =
                 $"Take node '{name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}"
@@ -68,8 +68,8 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
         {
             pipeline.Warning(string.Create(
                 CultureInfo.InvariantCulture,
-                $"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}), "
-                    + $"{session.State}, for {session.AgeSeconds:0} s."));
+                $"A session is still open on '{name}': pid {session.Pid}, user {session.User}, database {session.Database} "
+                + $"({session.Application}), {session.State}, for {session.AgeSeconds:0} s."));
         }
     }
 }

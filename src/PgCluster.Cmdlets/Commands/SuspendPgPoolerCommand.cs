@@ -47,10 +47,10 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
                 : $"-ExpirySec {ExpirySec}";
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"-TimeoutSec {TimeoutSec} has to be less than {expiry}: the pause would end before it is complete.")
+                $"-TimeoutSec {TimeoutSec} must be less than {expiry}, or the pause could expire before it takes effect")
             {
                 Target = nameof(TimeoutSec),
-                Remedy = "Give a shorter -TimeoutSec or a longer -ExpirySec.",
+                Remedy = "use a shorter -TimeoutSec or a longer -ExpirySec",
             };
         }
 
@@ -64,7 +64,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
             var change = string.Create(
                 CultureInfo.InvariantCulture,
                 $"Pause pooler '{pooler.Name}' of cluster '{pooler.Cluster}' ({pooler.State}, {pooler.Clients} clients, "
-                    + $"leads to {pooler.PointsTo ?? "nowhere known"})");
+                    + $"points to {pooler.PointsTo ?? "an unknown server"})");
             if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Suspend-PgPooler")).Yes)
             {
                 chosen.Add(pooler);

@@ -23,9 +23,9 @@ public sealed class TestPgClusterCommand : ClusterCmdlet
         base.PrepareBegin();
         if (AsPester && InvokeCommand.InvokeScript("Get-Command New-PesterContainer -ErrorAction Ignore").Count == 0)
         {
-            throw new PgClusterException(Reason.MissingProgram, "-AsPester needs the module Pester, version 5.1 or newer.")
+            throw new PgClusterException(Reason.MissingProgram, "-AsPester requires the Pester module, version 5.1 or later")
             {
-                Remedy = "Run Install-PSResource Pester."
+                Remedy = "run Install-PSResource Pester"
             };
         }
     }

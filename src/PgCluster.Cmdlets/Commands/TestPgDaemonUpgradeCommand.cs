@@ -21,7 +21,7 @@ public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet
     {
         foreach (var daemon in (await FindAsync(NamesBelow(Name), pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running))
         {
-            pipeline.Verbose($"Pid {daemon.Pid} on {daemon.Machine}, {daemon.Name}, starts {daemon.Program}.");
+            pipeline.Verbose($"Testing {daemon.Program} as the successor of {daemon.Name} (pid {daemon.Pid} on {daemon.Machine}).");
             await pipeline.WriteAsync(await Cluster.RehearseDaemonAsync(daemon, cancellationToken));
         }
     }

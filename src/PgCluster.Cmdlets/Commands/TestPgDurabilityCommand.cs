@@ -20,7 +20,8 @@ public sealed class TestPgDurabilityCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Holding elections on paper for each {Survive} of cluster '{Session.Cluster}'.");
+        pipeline.Verbose(
+            $"Simulating the loss of each {(Survive == DurabilityScope.Node ? "node" : "failure domain")} of cluster '{Session.Cluster}'.");
         foreach (var verdict in await Cluster.TestDurabilityAsync(Survive, cancellationToken))
         {
             await pipeline.WriteAsync(verdict);

@@ -41,7 +41,7 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet
         {
             pipeline.Warning(diagnostics.Receivers.Count == 0
                 ? $"Nothing was sent: the configuration of '{Session.Cluster}' has no [[notifications]]."
-                : "Nothing was sent: no receiver or no node matches.");
+                : "Nothing was sent: -Name matches no receiver, or -Node matches no node.");
         }
 
         foreach (var result in results)
@@ -52,7 +52,7 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet
             }
             else if (!result.Delivered)
             {
-                pipeline.Warning($"{result.Node} to {result.Name}: {result.Error}");
+                pipeline.Warning($"{result.Node} could not notify {result.Name}: {result.Error}");
             }
         }
 

@@ -69,7 +69,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
         await new OperationPrompt(pipeline, operation, $"Upgrade of the daemons of {plan.Cluster}")
         {
             Change =
-                $"Replace {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} of cluster '{plan.Cluster}' by new processes: "
+                $"Upgrade {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} of cluster '{plan.Cluster}' in place: "
                     + $"{plan.Steps.Count} steps",
             Summary = Summary,
         }.RunAsync(cancellationToken);
@@ -80,10 +80,10 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
         var done = report.DoneOn(StepNames.Follow);
         return report.Outcome switch
         {
-            OperationOutcome.Succeeded => $"Replaced in '{report.Cluster}': {done}.",
-            OperationOutcome.RolledBack => $"No daemon of '{report.Cluster}' was replaced: {report.Error}.",
+            OperationOutcome.Succeeded => $"Upgraded {done} in cluster '{report.Cluster}'.",
+            OperationOutcome.RolledBack => $"No daemon of '{report.Cluster}' was upgraded: {report.Error}.",
             _ =>
-                $"The upgrade of the daemons of '{report.Cluster}' was broken off after {done}; the others go on as they are: "
+                $"The upgrade of the daemons of '{report.Cluster}' was aborted (upgraded: {done}), and the other daemons are unchanged: "
                     + $"{report.Error}.",
         };
     }

@@ -8,7 +8,7 @@ public static class ErrorTable
     /// <summary>No cluster was named and none is connected.</summary>
     public static ErrorEntry NotConnected { get; } = new(
         "NotConnected", ErrorCategory.ConnectionError,
-        "Run Connect-PgCluster first, give -ConfigFile or -Connection, or set the environment variable PGCLUSTER_CONFIG_FILE.");
+        "Run Connect-PgCluster first, use -ConfigFile or -Connection, or set the environment variable PGCLUSTER_CONFIG_FILE.");
 
     /// <summary>The session was closed by Disconnect-PgCluster.</summary>
     public static ErrorEntry SessionClosed { get; } = new(
@@ -16,19 +16,19 @@ public static class ErrorTable
 
     /// <summary>A file that is not to be overwritten is there already.</summary>
     public static ErrorEntry FileExists { get; } = new(
-        "FileExists", ErrorCategory.ResourceExists, "Give another -Path, or -Force to overwrite the file.");
+        "FileExists", ErrorCategory.ResourceExists, "Choose another -Path, or use -Force to overwrite the file.");
 
     /// <summary>A file could not be written.</summary>
     public static ErrorEntry FileNotWritten { get; } = new(
-        "FileNotWritten", ErrorCategory.WriteError, "Check that the directory exists and that you may write to it.");
+        "FileNotWritten", ErrorCategory.WriteError, "Check that the directory exists and that you have write permission.");
 
     /// <summary>No operation of that id is in the history.</summary>
     public static ErrorEntry OperationNotFound { get; } = new(
-        "OperationNotFound", ErrorCategory.ObjectNotFound, "List the ids with Get-PgClusterHistory.");
+        "OperationNotFound", ErrorCategory.ObjectNotFound, "Run Get-PgClusterHistory to list the operation ids.");
 
     /// <summary>A question would be asked where nobody can answer.</summary>
     public static ErrorEntry NobodyToAsk { get; } = new(
-        "NobodyToAsk", ErrorCategory.InvalidOperation, "Look at what -WhatIf says, then give -Confirm:$false.");
+        "NobodyToAsk", ErrorCategory.InvalidOperation, "Review the change with -WhatIf, then run the command with -Confirm:$false.");
 
     /// <summary>The entry of a reason.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The reason has none: a defect.</exception>
@@ -36,155 +36,159 @@ public static class ErrorTable
     {
         Reason.Internal => new(
             "Internal", ErrorCategory.InvalidResult,
-            "This is a defect of PgCluster. Report it with the output of Get-Error and the agents' logs."),
+            "This is a bug in PgCluster. Report it with the output of Get-Error and the agents' logs."),
         Reason.InvalidConfiguration => new(
             "InvalidConfiguration", ErrorCategory.InvalidData,
-            "Correct the option at the place the message names; New-PgClusterConfig prints every option with its default."),
+            "Correct the option that the message names. New-PgClusterConfig prints every option with its default."),
         Reason.InvalidArgument => new(
             "InvalidArgument", ErrorCategory.InvalidArgument,
-            "Correct the argument; Get-Help <cmdlet> -Parameter * says what is accepted."),
+            "Correct the argument. Get-Help <cmdlet> -Parameter * lists the accepted values."),
         Reason.StoreUnavailable => new(
             "StoreUnavailable", ErrorCategory.ConnectionError,
-            "Check that etcd runs and that the endpoints, port and TLS files of [etcd] are right."),
+            "Check that etcd is running, and that the endpoints and TLS files in the [etcd] section are correct."),
         Reason.NotPermitted => new(
             "NotPermitted", ErrorCategory.PermissionDenied,
-            "Use a certificate whose name stands in tls.operators of the cluster's configuration (for -AllowDataLoss also in "
-                + "tls.data_loss_operators), or add this one's there, on every host."),
+            "Use a certificate whose name is listed in tls.operators (for -AllowDataLoss, also in tls.data_loss_operators), or add the "
+            + "name of your certificate to these options on every host."),
         Reason.StoreFull => new(
             "StoreFull", ErrorCategory.LimitsExceeded,
-            "Make room in etcd: etcdctl compact, etcdctl defrag for each member, then etcdctl alarm disarm. "
-                + "docs/how-to/configure.md has the commands."),
+            "Free space in etcd: run etcdctl compact, then etcdctl defrag on each member, then etcdctl alarm disarm."),
         Reason.NoQuorum => new(
             "NoQuorum", ErrorCategory.ResourceUnavailable,
-            "Bring back enough etcd members for a majority; nothing is decided without one."),
+            "Start enough etcd members to form a majority. PgCluster changes nothing while etcd has no quorum."),
         Reason.AccessDenied => new(
             "AccessDenied", ErrorCategory.PermissionDenied,
-            "Check the user, its password file and roles, and that the certificate is of the cluster's CA."),
+            "Check the user name, its password file and its privileges. Check that the certificate is signed by the cluster's CA."),
         Reason.LockHeld => new(
             "LockHeld", ErrorCategory.ResourceBusy,
-            "Somebody else is working on the cluster: wait, or ask them. Get-PgCluster shows who holds the lock and who has suspended the "
-                + "cluster; a lock left behind ends with its lease."),
+            "Another operation or operator holds the cluster lock, a pause or maintenance mode. Get-PgCluster and Get-PgPooler show the "
+            + "holder. Wait and try again: an abandoned lock expires automatically."),
         Reason.LockLost => new(
             "LockLost", ErrorCategory.OperationStopped,
-            "The connection to etcd was gone for too long. Look at Get-PgClusterNode and Get-PgPooler, then try again."),
+            "The cluster lock expired because etcd was unreachable for too long. Check Get-PgClusterNode and Get-PgPooler, then try "
+            + "again."),
         Reason.NodeNotFound => new(
-            "NodeNotFound", ErrorCategory.ObjectNotFound, "List the nodes with Get-PgClusterNode."),
+            "NodeNotFound", ErrorCategory.ObjectNotFound, "Run Get-PgClusterNode to list the nodes."),
         Reason.AgentUnreachable => new(
             "AgentUnreachable", ErrorCategory.ConnectionError,
-            "Check that 'pgcluster supervise' runs on the node and that its agent address can be reached from here."),
+            "Check that 'pgcluster supervise' is running on the node, and that its agent address is reachable from this machine."),
         Reason.PostgresUnavailable => new(
             "PostgresUnavailable", ErrorCategory.ResourceUnavailable,
-            "Look at the node's PostgreSQL log and at its State and Evidence in Get-PgClusterNode."),
+            "Check the node's PostgreSQL log, and its State and Evidence in Get-PgClusterNode."),
         Reason.PacemakerUnavailable => new(
             "PacemakerUnavailable", ErrorCategory.ResourceUnavailable,
-            "Run crm_mon -1 on the node that the message names, and Test-PgCluster."),
+            "Run crm_mon -1 on the node that the message names, then run Test-PgCluster."),
         Reason.PoolerNotFound => new(
-            "PoolerNotFound", ErrorCategory.ObjectNotFound, "List the poolers with Get-PgPooler."),
+            "PoolerNotFound", ErrorCategory.ObjectNotFound, "Run Get-PgPooler to list the poolers."),
         Reason.PoolerUnreachable => new(
             "PoolerUnreachable", ErrorCategory.ConnectionError,
-            "Check that PgBouncer and the process beside it (its node's agent, or 'pgcluster proxy') run."),
+            "Check that PgBouncer and its controller (the node's agent or 'pgcluster proxy') are running."),
         Reason.PauseTimeout => new(
             "PauseTimeout", ErrorCategory.OperationTimeout,
-            "End the open transactions (Test-PgFailover -Detailed names them), or use -BlockerPolicy Terminate."),
+            "Finish or terminate the open transactions that (Test-PgFailover -Detailed).Blockers lists. For a failover, you can also "
+            + "use -BlockerPolicy Terminate."),
         Reason.BlockedBySessions => new(
             "BlockedBySessions", ErrorCategory.ResourceBusy,
-            "End the sessions that (Test-PgFailover -Detailed).Blockers lists, or choose another -BlockerPolicy."),
+            "Terminate the sessions that (Test-PgFailover -Detailed).Blockers lists, or choose another -BlockerPolicy."),
         Reason.NoPrimary => new(
             "NoPrimary", ErrorCategory.ObjectNotFound,
-            "Look at Get-PgClusterNode; if the primary will not come back, Invoke-PgFailover -Force promotes a standby."),
+            "Check Get-PgClusterNode. If the primary cannot be recovered, run Invoke-PgFailover -Force to promote a standby."),
         Reason.SplitBrain => new(
             "SplitBrain", ErrorCategory.InvalidResult,
-            "Stop the server that must not be the primary before anything else, then look at the timelines in Get-PgClusterNode."),
+            "Stop PostgreSQL immediately on the node that should not be the primary. Then compare the timelines in Get-PgClusterNode."),
         Reason.NoEligibleCandidate => new(
             "NoEligibleCandidate", ErrorCategory.ResourceUnavailable,
-            "(Test-PgFailover -Detailed).Candidates says for each node why it may not take over."),
+            "Run (Test-PgFailover -Detailed).Candidates to see why each node cannot be promoted."),
         Reason.TargetNotEligible => new(
             "TargetNotEligible", ErrorCategory.InvalidArgument,
-            "Choose another -Target, or none; (Test-PgFailover -Detailed).Candidates says who may take over."),
+            "Choose another -Target, or omit it. (Test-PgFailover -Detailed).Candidates shows which nodes can be promoted."),
         Reason.PreflightFailed => new(
             "PreflightFailed", ErrorCategory.InvalidOperation,
-            "Nothing was changed. Correct what the message names, then run <cmdlet> again."),
+            "Nothing was changed. Fix the problem that the message describes, then run <cmdlet> again."),
         Reason.PlanStale => new(
             "PlanStale", ErrorCategory.InvalidOperation,
-            "The cluster changed meanwhile. Look at Get-PgClusterNode and run the command again."),
+            "The cluster changed after the plan was created. Check Get-PgClusterNode, then run the command again."),
         Reason.StepTimeout => new(
             "StepTimeout", ErrorCategory.OperationTimeout,
-            "Look at the step's detail in the report and at that node's log; raise its budget in [failover] if it simply needs longer."),
+            "Check the failed step in the report and the log of that node. If the step only needs more time, raise its timeout in the "
+            + "[failover] section or on the command line."),
         Reason.RolledBack => new(
             "RolledBack", ErrorCategory.OperationStopped,
-            "Nothing has changed: what served before serves. Correct what the message or the failed step of the report says "
-                + "and try again."),
+            "The operation was undone, and the cluster is in its previous state. Fix the cause shown in the message or in the failed "
+            + "step of the report, then try again."),
         Reason.NeedsOperator => new(
             "NeedsOperator", ErrorCategory.InvalidResult,
-            "Look at the report's steps, Get-PgClusterNode and Get-PgPooler before anything else; paused poolers resume by themselves at "
-                + "their expiry."),
+            "The operation is incomplete. Check the steps of the report, Get-PgClusterNode and Get-PgPooler before you change anything. "
+            + "Paused poolers resume automatically when the pause expires."),
         Reason.ForceRequired => new(
-            "ForceRequired", ErrorCategory.InvalidOperation,
-            "If the primary will not come back, ask for a forced failover with -Force."),
+            "ForceRequired", ErrorCategory.InvalidOperation, "If the primary cannot be recovered, use -Force to run a forced failover."),
         Reason.DataLossNotAllowed => new(
             "DataLossNotAllowed", ErrorCategory.InvalidOperation,
-            "Bring back a synchronous standby, or accept the loss of acknowledged commits with -AllowDataLoss."),
+            "Start a synchronous standby that is down, or use -AllowDataLoss to accept the loss of acknowledged commits."),
         Reason.OldPrimaryStillRunning => new(
             "OldPrimaryStillRunning", ErrorCategory.InvalidOperation,
-            "Stop the old primary, or run the failover without -Force: it is planned then, and loses nothing."),
+            "Stop the old primary, or omit -Force to run a planned failover, which loses no commits."),
         Reason.Cancelled => new(
-            "Cancelled", ErrorCategory.OperationStopped, "Run the command again when you want it to go through."),
+            "Cancelled", ErrorCategory.OperationStopped, "The operation was cancelled. Run the command again to retry it."),
         Reason.NotSupportedHere => new(
             "NotSupportedHere", ErrorCategory.NotImplemented,
-            "The operating system, cluster manager, service manager or agent version does not support this. The message says which."),
+            "The operating system, cluster manager, service manager or agent version does not support this operation. See the message "
+            + "for the cause."),
         Reason.MissingProgram => new(
             "MissingProgram", ErrorCategory.NotInstalled, "Install the package that the message names."),
         Reason.PlaygroundFailed => new(
             "PlaygroundFailed", ErrorCategory.ResourceUnavailable,
-            "Look at the log the message names; Remove-PgPlayground cleans up what is left."),
+            "Check the log file that the message names. Run Remove-PgPlayground to clean up."),
         Reason.PlaygroundNotFound => new(
-            "PlaygroundNotFound", ErrorCategory.ObjectNotFound, "List the playgrounds with Get-PgPlayground."),
+            "PlaygroundNotFound", ErrorCategory.ObjectNotFound, "Run Get-PgPlayground to list the playgrounds."),
         Reason.SwitchoverNotReady => new(
             "SwitchoverNotReady", ErrorCategory.InvalidOperation,
-            "New-PgSwitchover prepares one; Get-PgSwitchover shows where it stands; Reset-PgSwitchover makes a cancelled one ready again."),
+            "Run Get-PgSwitchover to see the state of the database move. New-PgSwitchover prepares a move. Reset-PgSwitchover resets a "
+            + "cancelled move and deletes the copied data."),
         Reason.StaleDatabase => new(
             "StaleDatabase", ErrorCategory.InvalidOperation,
-            "Connect to the database that the application was switched to; Get-PgSwitchover names it."),
+            "Connect to the active database. Get-PgSwitchover shows which database is active."),
         Reason.SwitchoverCalledOff => new(
             "SwitchoverCalledOff", ErrorCategory.OperationStopped,
-            "Get-PgSwitchoverLog says who cancelled it and why; Start-PgSwitchover goes on with what was copied."),
+            "Run Get-PgSwitchoverLog to see why the database move was cancelled. Start-PgSwitchover resumes the move and keeps the "
+            + "copied data."),
         Reason.VerificationFailed => new(
             "VerificationFailed", ErrorCategory.InvalidResult,
-            "Nothing was flipped. Find who writes to the target, then Reset-PgSwitchover and start again."),
+            "No cutover took place. Stop all other writes to the target, then run Reset-PgSwitchover and start the move again."),
         Reason.SchemaChanged => new(
             "SchemaChanged", ErrorCategory.InvalidOperation,
-            "Nothing was flipped. Hold migrations back during a switchover; Test-PgSwitchover -Verbose says how to go on."),
+            "No cutover took place. Do not change the schema during a database move. Test-PgSwitchover -Verbose shows how to continue."),
         Reason.DataRejected => new(
             "DataRejected", ErrorCategory.InvalidData,
-            "Nothing was flipped. Correct the rows on the source; Start-PgSwitchover goes on with what was copied."),
+            "No cutover took place. Correct the rows in the source, then run Start-PgSwitchover to resume the move."),
         Reason.HostUnreachable => new(
             "HostUnreachable", ErrorCategory.ConnectionError,
-            "Check that ssh reaches the host without a prompt, then run the command again."),
+            "Check that ssh can connect to the host without a prompt, then run the command again."),
         Reason.HostSetupFailed => new(
             "HostSetupFailed", ErrorCategory.InvalidResult,
-            "Correct the error on the host, then run the command again: it continues the setup."),
+            "Fix the error on the host, then run the same command again to resume the setup."),
         Reason.NoSuitableNode => new(
             "NoSuitableNode", ErrorCategory.ResourceUnavailable,
-            "The message says for each node why not. Allow more lag, wait and ask again, or read from the primary with -ForcePrimary."),
+            "The message gives the reason for each node. Allow more lag, try again later, or use -ForcePrimary to read from the "
+            + "primary."),
         Reason.NodeNeeded => new(
             "NodeNeeded", ErrorCategory.InvalidOperation,
-            "Move the primary away with Invoke-PgFailover, or bring another standby back first; "
-                + "Suspend-PgClusterNode goes on with -Force."),
+            "Move the primary with Invoke-PgFailover, or restore another standby first. To take the node out of service anyway, use "
+            + "Suspend-PgClusterNode -Force."),
         Reason.NodeNotReady => new(
             "NodeNotReady", ErrorCategory.OperationTimeout,
-            "The message says of each node what it lacks; see Get-PgClusterNode and Get-PgNodeHealth, or wait longer with -Timeout."),
+            "The message gives the reason for each node. Check Get-PgClusterNode and Get-PgNodeHealth, or use a longer -Timeout."),
         Reason.NotInitialized => new(
             "NotInitialized", ErrorCategory.InvalidOperation,
-            "Initialize-PgCluster -WhatIf says what it would do and what keeps it from doing so; Initialize-PgCluster puts the cluster "
-                + "under management."),
+            "Run Initialize-PgCluster -Check to test the requirements, then run Initialize-PgCluster to adopt the cluster."),
         Reason.ForeignAgent => new(
             "ForeignAgent", ErrorCategory.NotImplemented,
-            "Replace pgsql-cluster-manager's agent on that node: stop pgcm supervise there and start pgcluster supervise."),
+            "Replace the pgsql-cluster-manager agent on that node: stop 'pgcm supervise' and start 'pgcluster supervise'."),
         Reason.ForeignServer => new(
             "ForeignServer", ErrorCategory.InvalidData,
-            "Check host, port and data directory of the node. A data directory that is of no use any more can be moved away; "
-                + "the agent then makes a new copy."),
-        _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "has no entry"),
+            "Check the node's host, port and data directory. If the data is no longer needed, move the directory away. The agent then "
+            + "takes a new base backup."),
+        _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "the error table has no entry for this reason"),
     };
 
     /// <summary>An exception as PowerShell's error record.</summary>

@@ -170,7 +170,7 @@ public sealed class CmdletPipeline : IDisposable
         });
         return answer ?? throw ErrorTable.Own(
             ErrorTable.NobodyToAsk,
-            $"{description}: there is nobody to ask, as with -NonInteractive. Give -Confirm:$false to go on without a question.");
+            $"{description}: confirmation is required, but the session is not interactive; use -Confirm:$false to skip the prompt");
     }
 
     /// <summary>

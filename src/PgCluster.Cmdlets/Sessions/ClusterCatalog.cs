@@ -44,18 +44,17 @@ internal static class ClusterCatalog
             [var only] => only.File,
             [] => throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"No cluster '{name}' was found in "
-                    + $"{string.Join(" or ", Folders)}"
-                    + $"{(known.Count > 0 ? $"; there are {string.Join(", ", known.Select(k => k.Name).Distinct())}" : "")}.")
+                $"cluster '{name}' was not found in {string.Join(" or ", Folders)}"
+                + $"{(known.Count > 0 ? $" (available: {string.Join(", ", known.Select(k => k.Name).Distinct())})" : "")}")
             {
                 Target = name,
-                Remedy = $"Give the path of its configuration file, or copy that file into {Folders[0]}.",
+                Remedy = $"specify the path of the cluster's configuration file, or copy that file into {Folders[0]}",
             },
             var several => throw new PgClusterException(
-                Reason.InvalidConfiguration, $"More than one cluster is named '{name}': {string.Join(", ", several.Select(k => k.File))}.")
+                Reason.InvalidConfiguration, $"more than one cluster is named '{name}': {string.Join(", ", several.Select(k => k.File))}")
             {
                 Target = name,
-                Remedy = "Give the name or the path of one of these files.",
+                Remedy = "specify the name or the path of one of these files",
             },
         };
     }

@@ -145,7 +145,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
             : Session.Nodes.FirstOrDefault(n => n.Equals(typed, StringComparison.OrdinalIgnoreCase), typed);
 
     private protected PgClusterException NoSuchNode(string name) =>
-        new(Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.")
+        new(Reason.NodeNotFound, $"cluster '{Session.Cluster}' has no node '{name}' (available: {string.Join(", ", Session.Nodes)})")
         {
             Target = name
         };
@@ -173,7 +173,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         var file = _file ?? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable);
         if (string.IsNullOrEmpty(file))
         {
-            throw ErrorTable.Own(ErrorTable.NotConnected, "No cluster is connected and none was named.");
+            throw ErrorTable.Own(ErrorTable.NotConnected, "no cluster is connected or specified");
         }
 
         return _file is null ? Verified(OpenOwn(file)) : OpenOwn(file);
@@ -182,12 +182,12 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     private bool IsOfRecord(PgClusterSession? session) =>
         _recordOf is null || string.Equals(session?.Cluster, _recordOf, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>Nobody named the cluster, and its namesake in another one must not be taken for what was piped in.</summary>
+    /// <summary>A piped object of another cluster must not be mistaken for the object of the same name in the default one.</summary>
     private PgClusterSession Verified(PgClusterSession session) => IsOfRecord(session)
         ? session
         : throw new PgClusterException(
             Reason.InvalidArgument,
-            $"What is piped in belongs to cluster '{_recordOf}', and '{session.Cluster}' is connected: give -Connection or -ConfigFile.")
+            $"the pipeline input belongs to cluster '{_recordOf}', but '{session.Cluster}' is connected; use -Connection or -ConfigFile")
         {
             Target = _recordOf
         };

@@ -38,6 +38,6 @@ public sealed class DurationAttribute : ArgumentTransformationAttribute
             ? typed
             : Convert.ToDecimal(plain, CultureInfo.InvariantCulture).ToString(CultureInfo.InvariantCulture);
         return DurationText.TryReadTyped(text)
-            ?? throw new ArgumentTransformationMetadataException($"'{text}' is no duration; {DurationText.Expected}.");
+            ?? throw new ArgumentTransformationMetadataException($"'{text}' is not a valid duration; {DurationText.Expected}");
     }
 }

@@ -29,7 +29,7 @@ internal static class NamePattern
         var (found, missing) = Select(items, names, nameOf);
         return missing is [var name, ..]
             ? throw new PgClusterException(
-                reason, $"No {what} is named '{name}'; there are {string.Join(", ", items.Select(nameOf).DefaultIfEmpty("none"))}.")
+                reason, $"no {what} is named '{name}' (available: {string.Join(", ", items.Select(nameOf).DefaultIfEmpty("none"))})")
             {
                 Target = name
             }

@@ -92,7 +92,7 @@ public sealed class PgClusterSession
     /// <summary>The open connection.</summary>
     internal ClusterConnection Use() => IsOpen
         ? _connection
-        : throw Cmdlets.ErrorTable.Own(Cmdlets.ErrorTable.SessionClosed, $"Session {Id} of cluster '{Cluster}' was disconnected.", this);
+        : throw Cmdlets.ErrorTable.Own(Cmdlets.ErrorTable.SessionClosed, $"session {Id} of cluster '{Cluster}' was disconnected", this);
 
     /// <summary>Notes the poolers that were seen: those that registered themselves are in no configuration.</summary>
     internal void Remember(IEnumerable<PoolerInfo> poolers)

@@ -20,7 +20,7 @@ public sealed class SessionFromNameAttribute : ArgumentTransformationAttribute
 
         return RunspaceSessions.Current.Open.FirstOrDefault(s => string.Equals(s.Cluster, name, StringComparison.OrdinalIgnoreCase))
             ?? throw new ArgumentTransformationMetadataException(
-                $"No cluster '{name}' is connected in this runspace; Connect-PgCluster opens one. Text that is piped in names a cluster: "
-                    + $"give nodes, poolers and daemons to -Name.");
+                $"cluster '{name}' is not connected in this runspace; run Connect-PgCluster first, or use -Name if this is the name "
+                + "of a node, pooler or daemon (a piped string is read as a cluster name)");
     }
 }

@@ -90,7 +90,8 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
             {
                 throw Wrong(
                     name,
-                    $"takes {(property.PropertyType == typeof(TimeSpan) ? "a time such as 5 (seconds), 500ms or 1m30s" : "a number")}, "
+                    $"must be {(property.PropertyType == typeof(TimeSpan) ? "a duration such as 5 (seconds), 500ms or 1m30s" : "a number")}"
+                        + $", "
                         + $"not '{given}'");
             }
         }
@@ -99,5 +100,5 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
     }
 
     private static PgClusterException Wrong(string name, string what) =>
-        new(Reason.InvalidArgument, $"The limit '{name}' {what}.") { Target = name };
+        new(Reason.InvalidArgument, $"the limit '{name}' {what}") { Target = name };
 }
