@@ -22,6 +22,9 @@ internal sealed class PgRewind(
 
     private string ControlPath => Path.Combine(dataDirectory, "global", "pg_control");
 
+    /// <summary>Every postmaster writes this file when it starts, and pg_rewind does not copy it from the source.</summary>
+    private string StartEvidence => Path.Combine(dataDirectory, "postmaster.opts");
+
     private string SavedControl => Path.Combine(_work.Wal, "pg_control");
 
     /// <summary>
@@ -48,6 +51,7 @@ internal sealed class PgRewind(
 
         if (_work.Phase is RewindPhase.Rewinding or RewindPhase.Rewound)
         {
+            await RefuseIfStartedAsync(cancellationToken);
             await RefuseAnotherSourceAsync(cancellationToken);
         }
 
@@ -64,6 +68,7 @@ internal sealed class PgRewind(
 
         if (_work.Phase == RewindPhase.Recovering)
         {
+            DurableFile.Delete(StartEvidence);
             await ShutDownCleanAsync(cancellationToken);
             await SaveAsync(cancellationToken);
             _work.Enter(RewindPhase.Rewinding, owner);
@@ -83,6 +88,7 @@ internal sealed class PgRewind(
         }
 
         NodeFiles.Restore(_work.OwnFiles, dataDirectory, owner);
+        await RefuseIfStartedAsync(cancellationToken);
         var changed = !File.Exists(SavedControl) || !File.ReadAllBytes(ControlPath).AsSpan().SequenceEqual(File.ReadAllBytes(SavedControl));
         if (!changed)
         {
@@ -179,6 +185,28 @@ internal sealed class PgRewind(
 
         PrivateDirectory.CopyFile(ControlPath, SavedControl, owner);
         DurableFile.Write(SourceFile, Line(upstream.History), UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
+    }
+
+    /// <summary>
+    /// pg_rewind does not lock the data directory, so an operator or a service can start a server there. That server may have overwritten
+    /// pages that were already rewound.
+    /// </summary>
+    private async Task RefuseIfStartedAsync(CancellationToken cancellationToken)
+    {
+        if (DataDirectoryProcesses.FindAll(dataDirectory).Count > 0)
+        {
+            // pg_rewind deletes the file if the server started before the directory was listed.
+            DurableFile.Write(StartEvidence, "", UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
+            await DataDirectoryProcesses.KillAllAsync(dataDirectory, time, cancellationToken);
+        }
+
+        if (File.Exists(StartEvidence))
+        {
+            throw new PgClusterException(
+                Reason.PostgresUnavailable,
+                $"another program started PostgreSQL in '{dataDirectory}' during the rewind, so the data may be corrupt; "
+                    + "reinitialize the node with Repair-PgClusterNode -Method Clone");
+        }
     }
 
     /// <summary>What an earlier try copied is of no use where the timeline it came from was given up: a clone is.</summary>

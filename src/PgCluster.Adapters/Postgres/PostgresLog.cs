@@ -134,4 +134,7 @@ internal static partial class PostgresLog
 
     [LoggerMessage(3059, LogLevel.Warning, "Removed the stale lock file {File} on {Node}")]
     internal static partial void LockFileRemoved(ILogger logger, string node, string file);
+
+    [LoggerMessage(3060, LogLevel.Warning, "Killing PostgreSQL on {Node}: another program started it during the base backup")]
+    internal static partial void StartedDuringBaseBackup(ILogger logger, string node);
 }

@@ -112,11 +112,22 @@ internal sealed class StandbySource(
             DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
             var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken);
+            await KillIntruderAsync(cancellationToken);
             return backup.Swap(keepOld) ?? wal;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw server.Unavailable("could not move the new base backup into place", e);
+        }
+    }
+
+    /// <summary>A server that another program started on the old files during the base backup would write into the new ones.</summary>
+    private async Task KillIntruderAsync(CancellationToken cancellationToken)
+    {
+        if (DataDirectoryProcesses.FindAll(server.Options.DataDirectory).Count > 0)
+        {
+            PostgresLog.StartedDuringBaseBackup(server.Logger, server.Options.NodeName);
+            await DataDirectoryProcesses.KillAllAsync(server.Options.DataDirectory, server.Time, cancellationToken);
         }
     }
 

@@ -12,6 +12,10 @@ public sealed class RejoinCrashTests : IAsyncDisposable
 {
     private const string HelperVariable = "PGCLUSTER_TEST_REJOIN";
 
+    // Without the agent's mark and without TCP, because the configuration may be the source's at that moment.
+    private const string StartServer = "env -u PGCLUSTER_REJOIN $(dirname REAL)/pg_ctl start -D DATA -l DATA/intruder.log "
+        + "-o '-c listen_addresses= -c unix_socket_directories=DATA'";
+
     private readonly StreamingLab _lab = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -65,6 +69,51 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         await _lab["pg01"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
         await AgreesInEveryTableAsync();
+    }
+
+    [Theory]
+    [Trait("Run", "all")]
+    [InlineData(StartServer)]
+    [InlineData(StartServer + "; $(dirname REAL)/pg_ctl stop -D DATA -m immediate")]
+    public async Task A_rewind_during_which_another_program_started_the_server_is_replaced_by_a_base_backup(string intrusion)
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        await _lab.DivergeAsync();
+        await _lab["pg01"].Process.KillAsync(Token);
+        var disturbed = _lab.Reopen(
+            "pg01", options => options with { BinDirectory = WithScript("pg_rewind", $"REAL \"$@\" && {intrusion}") });
+
+        foreach (var server in new[] { disturbed, _lab["pg01"] })
+        {
+            var refused = await Assert.ThrowsAsync<PgClusterException>(
+                () => server.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
+            Assert.Contains("during the rewind", refused.Message, StringComparison.Ordinal);
+            Assert.Empty(DataDirectoryProcesses.FindAll(Data));
+        }
+
+        await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token);
+        await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_server_that_another_program_started_during_a_base_backup_is_killed_before_its_files_are_replaced()
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        await _lab.DivergeAsync();
+        await _lab["pg01"].Process.KillAsync(Token);
+        var pidFile = Path.Combine(_lab.Root, "intruder");
+        var script = $"REAL \"$@\" && {StartServer} && head -1 DATA/postmaster.pid >{pidFile}";
+        var disturbed = _lab.Reopen("pg01", options => options with { BinDirectory = WithScript("pg_basebackup", script) });
+
+        await disturbed.StandbySource.CloneAsync(_lab.Address("pg02"), false, async token =>
+        {
+            var intruder = int.Parse(await File.ReadAllTextAsync(pidFile, token), CultureInfo.InvariantCulture);
+            Assert.True(ProcessStat.Read(intruder) is null or { IsZombie: true });
+            await _lab["pg01"].Process.StartAsync(token);
+        }, Token);
+
+        await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
     }
 
     [Fact]

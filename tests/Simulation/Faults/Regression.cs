@@ -32,6 +32,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Three, new("disk-hangs-while-the-list-changes", HangDuringListChangeAsync)),
         new(Three, new("crash-after-an-abandoned-failover", CrashAfterAbandonedAsync)),
         new(Three, new("standby-with-half-a-rewind", InterruptRewindAsync)),
+        new(Three, new("server-started-during-its-rewind", StartDuringRewindAsync)),
         new(Three, new("first-base-backup-does-not-start", FailFirstStartAsync)),
         new(Pair, new("standby-has-a-copy-of-the-list-of-its-primary", PromoteCopyAsync)),
         new(Pair, new("no-standby-is-left", LoseLastStandbyAsync) { DestroysState = true }),
@@ -151,6 +152,9 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
     }
 
     private static Task InterruptRewindAsync(Scene scene) => WhileOffAsync(scene, "pg2", server => server.Files.IsHalfRewound = true);
+
+    private static Task StartDuringRewindAsync(Scene scene) =>
+        WhileOffAsync(scene, "pg2", server => (server.Files.IsHalfRewound, server.Files.WasStartedDuringRewind) = (true, true));
 
     private static Task DivergeAsync(Scene scene) => WhileOffAsync(scene, "pg2", server => server.Files.Wal = server.Files.Wal.AddCommit());
 

@@ -19,6 +19,9 @@ internal sealed record DataFiles
 
     public bool IsHalfRewound { get; set; }
 
+    /// <summary>No further rewind can repair these files.</summary>
+    public bool WasStartedDuringRewind { get; set; }
+
     public Signal Signal { get; set; }
 
     /// <summary>The highest timeline that has a history file here.</summary>

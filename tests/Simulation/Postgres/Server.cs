@@ -58,6 +58,9 @@ internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all,
 
     /// <summary>Starts a postmaster, as the agent or any other program does.</summary>
     /// <param name="withFallback">True when it is given a configuration without the error.</param>
+    /// <summary>Changes whenever a postmaster starts.</summary>
+    public int Starts => _lastPid;
+
     public Postmaster Spawn(bool withFallback = false) =>
         _postmaster = new(this, ++_lastPid, fails: HasConfigurationError && !withFallback);
 

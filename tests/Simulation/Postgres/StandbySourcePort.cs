@@ -39,7 +39,7 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
         UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken, Action<CopyProgress>? progress = null)
     {
         var source = await BeginAsync("rewind", upstream, cancellationToken);
-        var files = Server.Files;
+        var (files, starts) = (Server.Files, Server.Starts);
 
         // pg_rewind first runs the crash recovery of a former primary.
         var recovered = Server.World.Now + (files.IsShutDown ? TimeSpan.Zero : Server.RecoveryTime);
@@ -47,6 +47,13 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
         await Server.Disk.WriteAsync(access.Caller);
         (files.IsHalfRewound, Server.RecoveryTime) = (true, TimeSpan.Zero);
         await CopyAsync(source, Seconds(3), progress, cancellationToken);
+        if (Server.Starts != starts || files.WasStartedDuringRewind)
+        {
+            files.WasStartedDuringRewind = true;
+            Server.Kill("by its agent");
+            throw access.Unavailable("was started during the rewind");
+        }
+
         var changed = !source.Server.Files.Wal.Contains(files.Wal);
         Replace(source.Server, upstream);
         return new(changed, null);
@@ -58,6 +65,7 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
     {
         var source = await BeginAsync("base backup", upstream, cancellationToken);
         await CopyAsync(source, Seconds(20), progress, cancellationToken);
+        Server.Kill("by its agent");
         Replace(source.Server, upstream);
         await (start ?? process.StartAsync)(cancellationToken);
         await access.UntilAsync(() => Server.Postmaster is null or { Receiver.Upstream: not null }, cancellationToken);
@@ -107,11 +115,6 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
     /// <summary>The node keeps its own configuration, and has no slots afterwards.</summary>
     private void Replace(Server source, UpstreamAddress upstream)
     {
-        if (Server.Postmaster is not null)
-        {
-            Server.World.Fail($"the data directory of {Server.Name} was replaced under a running server");
-        }
-
         var (old, copy) = (Server.Disk.Files, source.Files);
         var configuration = (old ?? copy).Configuration;
         if (old is null && SynchronousList.Parse(configuration.SynchronousStandbyNames).ForCopy(Server.Name, source.Name) is { } own)
