@@ -23,7 +23,7 @@ public sealed class AdviceTests(AdviceLab lab) : IClassFixture<AdviceLab>
         var advice = Assert.Single(await AdviceAsync());
         Assert.Equal((primary, null, OperationOutcome.NeedsOperator), (advice.OldPrimary, advice.NewPrimary, advice.Outcome));
         Assert.Contains(
-            standbys, s => advice.Why.Contains($"{s} would take over from {primary}: {s} has every commit", StringComparison.Ordinal));
+            standbys, s => advice.Why.Contains($"promote {s} to replace {primary}: {s} has every commit", StringComparison.Ordinal));
         Assert.Equal(3, advice.Steps.Count);
         Assert.DoesNotContain(await lab.Cluster.GetHistoryAsync(Token), r => r.Kind == "takeover");
         Assert.All((await lab.Cluster.GetNodesAsync(Token)).Where(n => n.Name != primary), n => Assert.Equal(NodeRole.Standby, n.Role));

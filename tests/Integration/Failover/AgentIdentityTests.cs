@@ -58,7 +58,7 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
             await Poll.UntilAsync(
                 "it says so",
                 async () => File.Exists(log)
-                    && (await File.ReadAllTextAsync(log, Token)).Contains($"another agent works as {node.Name}", StringComparison.Ordinal),
+                    && (await File.ReadAllTextAsync(log, Token)).Contains($"already running as node {node.Name}", StringComparison.Ordinal),
                 TimeSpan.FromMinutes(2));
             Assert.True(second.IsRunning);
             await lab.WaitUntilSoundAsync();
@@ -68,7 +68,7 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
             second.Signal(UnixSignal.Kill);
         }
 
-        Assert.Contains($"{server.DataDirectory}, and this one is at ", await File.ReadAllTextAsync(log, Token), StringComparison.Ordinal);
+        Assert.Contains($"{server.DataDirectory} (this agent is at ", await File.ReadAllTextAsync(log, Token), StringComparison.Ordinal);
         Assert.False(Directory.Exists(Path.Combine(elsewhere, "data")));
         Assert.Equal(postmasters, lab.Info.Servers.Select(s => lab.Postmaster(s.Name)));
     }
@@ -86,8 +86,8 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
 
         Assert.Equal(NodeState.Running, nodes[0].State);
         Assert.All(nodes.Skip(1), n => Assert.Equal(NodeState.Unreachable, n.State));
-        Assert.Contains($"is the agent of {other.Name}", nodes[1].Evidence, StringComparison.Ordinal);
-        Assert.Contains($"is the agent of {one.Name}", nodes[2].Evidence, StringComparison.Ordinal);
+        Assert.Contains($"identifies itself as {other.Name}", nodes[1].Evidence, StringComparison.Ordinal);
+        Assert.Contains($"identifies itself as {one.Name}", nodes[2].Evidence, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
 
         Assert.Equal(
             (CheckStatus.Warning,
-                $"the agent of {node.Name} has its server at {node.Host}:{node.Port}, the configuration here at {node.Host}:1"),
+                $"the agent of {node.Name} reports its server at {node.Host}:{node.Port}, but the local configuration has {node.Host}:1"),
             (check.Status, check.Evidence));
     }
 

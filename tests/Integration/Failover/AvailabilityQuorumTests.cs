@@ -21,7 +21,7 @@ public sealed class AvailabilityQuorumTests(QuorumAvailabilityLab lab) : IClassF
         await lab.PowerOnAsync(nodes[1..]);
         await lab.UntilRecordedAsync(history, "election", nodes[0]);
         await Poll.UntilAsync("the election names the cause", async () => (await lab.Cluster.RehearseElectionAsync(Token)).Candidates
-            .Count(c => c.Reasons.Any(reason => reason.Contains($"only {nodes[0]} may lead", StringComparison.Ordinal))) == 2);
+            .Count(c => c.Reasons.Any(reason => reason.Contains($"start {nodes[0]} again", StringComparison.Ordinal))) == 2);
         Assert.Equal(
             Reason.DataLossNotAllowed, (await lab.Cluster.PrepareAsync(new FailoverRequest { Force = true }, Token)).Plan.Refusal?.Reason);
 

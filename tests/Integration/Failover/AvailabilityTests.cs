@@ -32,7 +32,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
                 await lab.WriteThroughAsync("app");
                 var degraded = (await lab.Cluster.GetHistoryAsync(Token))[0];
                 Assert.Equal(("synchronous", "degrade"), (degraded.Kind, degraded.Steps[0].Name));
-                Assert.Contains("commits wait for 0 of the 1 standbys asked for", degraded.Why, StringComparison.Ordinal);
+                Assert.Contains("only 0 of 1 requested standbys", degraded.Why, StringComparison.Ordinal);
                 Assert.Contains(await lab.Cluster.TestDurabilityAsync(DurabilityScope.Node, Token), v => v.Lost == primary && !v.Survives);
             }
         }
@@ -92,7 +92,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
 
         var entry = Assert.Single(entries);
         Assert.Equal((primary, null, OperationOutcome.NeedsOperator), (entry.OldPrimary, entry.NewPrimary, entry.Outcome));
-        Assert.Contains("nobody may take over", entry.Why, StringComparison.Ordinal);
+        Assert.Contains("no standby can be promoted", entry.Why, StringComparison.Ordinal);
         Assert.Equal(3, entry.Steps.Count);
 
         foreach (var node in lost)

@@ -21,7 +21,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         var history = await lab.Cluster.GetHistoryAsync(Token);
 
         await lab.PowerOnAsync(nodes[0]);
-        await lab.UntilRecordedAsync(history, "recover", "gone back in time");
+        await lab.UntilRecordedAsync(history, "recover", "reverted to an older state");
         await lab.PowerOnAsync(nodes[1..]);
 
         await lab.EveryNodeHasAsync("recorded", 5000);
@@ -60,7 +60,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         File.Delete(Path.Combine(lab.DataOf(nodes[0]), "standby.signal"));
         await lab.StartByHandAsync(nodes[0]);
         await lab.PowerOnAsync(nodes[0]);
-        await lab.UntilRecordedAsync(history, "step-down", "gone back in time");
+        await lab.UntilRecordedAsync(history, "step-down", "reverted to an older state");
         await lab.PowerOnAsync(nodes[1..]);
 
         await lab.EveryNodeHasAsync("started", 5000);

@@ -80,7 +80,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
             var report = await lab.FailOverAsync(new FailoverRequest { Force = true });
 
             Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error} {string.Join(" | ", report.Steps)}");
-            Assert.Contains("app is not paused", report.Steps.Single(s => s.Name == "pause").Detail, StringComparison.Ordinal);
+            Assert.Contains("app was not paused", report.Steps.Single(s => s.Name == "pause").Detail, StringComparison.Ordinal);
             await Assert.ThrowsAnyAsync<NpgsqlException>(() => waiting.WaitAsync(Poll.Budget, Token));
         }
 

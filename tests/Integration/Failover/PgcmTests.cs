@@ -145,7 +145,7 @@ public sealed class PgcmTests(ClusterLab lab)
         {
             var refused = await Assert.ThrowsAsync<RpcException>(
                 () => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
-            Assert.Contains("held for another operation (restart of pg02)", refused.Status.Detail, StringComparison.Ordinal);
+            Assert.Contains("holds the cluster lock (restart of pg02)", refused.Status.Detail, StringComparison.Ordinal);
         }
 
         var paused = await CallAsync(agent, a => a.pauseAsync(new PauseRequest { Timeout = 5, Expiry = 0 }, cancellationToken: Token));

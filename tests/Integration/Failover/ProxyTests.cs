@@ -77,8 +77,8 @@ public sealed class ProxyTests(ClusterLab lab)
     }
 
     [Theory]
-    [InlineData(" port={{.Port}}", "\tport={{.Port}}", "there is a TAB in host of database")]
-    [InlineData("{{.Port}}", "{{.Prot}}", "{{.Prot}} is none of")]
+    [InlineData(" port={{.Port}}", "\tport={{.Port}}", "contains a TAB")]
+    [InlineData("{{.Port}}", "{{.Prot}}", "unknown variable {{.Prot}}")]
     public async Task A_mistake_in_a_template_is_named_before_a_failover_needs_the_pooler(string from, string to, string expected)
     {
         await lab.WaitUntilSoundAsync();
@@ -136,7 +136,7 @@ public sealed class ProxyTests(ClusterLab lab)
             Assert.Same(other, await Task.WhenAny(other, failover));
             var report = await failover;
             Assert.Equal(OperationOutcome.NeedsOperator, report.Outcome);
-            Assert.StartsWith($"app: the pooler does not lead to {report.NewPrimary} after", report.Error, StringComparison.Ordinal);
+            Assert.StartsWith($"app: the pooler does not point to {report.NewPrimary} after", report.Error, StringComparison.Ordinal);
             Assert.Contains(template, report.Error, StringComparison.Ordinal);
         }
         finally

@@ -41,7 +41,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
         File.SetUnixFileMode(wal, mode & ~UnixFileMode.UserWrite);
         try
         {
-            await lab.UntilRecordedAsync(history, "step-down", "a write to");
+            await lab.UntilRecordedAsync(history, "step-down", "could not write to");
         }
         finally
         {
@@ -63,7 +63,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
         using (NodeFaults.Freeze(lab.ServerProcess(primary, "checkpointer")!.Value))
         {
             lab.ServerProcess(primary, "walwriter")!.Value.Signal(UnixSignal.Kill);
-            await lab.UntilRecordedAsync(history, "takeover", "a process of PostgreSQL crashed");
+            await lab.UntilRecordedAsync(history, "takeover", "a PostgreSQL process crashed");
         }
 
         await lab.EveryNodeHasAsync("backend", 100);

@@ -30,14 +30,14 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         Assert.Equal("a look inside", (await lab.Cluster.ResumeAsync("it@here", force: false, Token))!.Why);
         var outlook = await lab.Cluster.RehearseElectionAsync(Token);
         Assert.Null(outlook.Winner);
-        Assert.Contains("without a guard", outlook.Evidence, StringComparison.Ordinal);
+        Assert.Contains("software watchdog was not armed", outlook.Evidence, StringComparison.Ordinal);
 
         // Nor is a standby taken off it for votes that nobody can win: its commits wait for one.
         foreach (var standby in lab.Config.Nodes.Where(n => n.Name != primary))
         {
             var log = lab.Info.Processes.Single(p => p.Name == "agent-" + standby.Name).LogFile;
             await Poll.UntilAsync($"{standby.Name} knows that it may not take over", async () =>
-                (await File.ReadAllTextAsync(log, Token)).Contains($"Nobody takes over from {primary}", StringComparison.Ordinal));
+                (await File.ReadAllTextAsync(log, Token)).Contains($"Automatic failover is blocked: {primary}", StringComparison.Ordinal));
         }
 
         Assert.Equal(lab.PortOf(primary), await lab.WriteThroughAsync("app"));

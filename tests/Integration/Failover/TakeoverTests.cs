@@ -21,7 +21,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
         Assert.True(gap.ClientErrors <= 5 * gap.Writers, $"{gap.ClientErrors} client errors: {string.Join("; ", gap.Errors)}");
         var last = (await lab.Cluster.GetHistoryAsync(Token)).First(r => r.Kind == "takeover");
         Assert.Equal(("takeover", old, await lab.PrimaryAsync()), (last.Kind, last.OldPrimary, last.NewPrimary));
-        Assert.Contains("PostgreSQL ended", last.Why, StringComparison.Ordinal);
+        Assert.Contains("PostgreSQL exited unexpectedly", last.Why, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -138,7 +138,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
 
         await Poll.UntilAsync("the history says why the primary was stopped", async () => (await lab.Cluster.GetHistoryAsync(Token)).Any(
             r => r.Kind == "step-down" && r.OldPrimary == old
-                && r.Why.Contains("its lease could not be renewed", StringComparison.Ordinal)));
+                && r.Why.Contains("lease could not be renewed", StringComparison.Ordinal)));
     }
 
     [Fact]

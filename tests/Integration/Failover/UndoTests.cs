@@ -110,7 +110,7 @@ public sealed class UndoTests(ClusterLab lab)
         var report = await RunAsync("cascade", carriedOut);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, string.Join(" | ", report.Steps));
-        Assert.Contains("left as it was", report.Steps.Single(s => s.Name == "cascade").Detail, StringComparison.Ordinal);
+        Assert.Contains("skipped: ", report.Steps.Single(s => s.Name == "cascade").Detail, StringComparison.Ordinal);
         await lab.WaitUntilSoundAsync();
         Assert.Equal(report.NewPrimary, await lab.PrimaryAsync());
     }

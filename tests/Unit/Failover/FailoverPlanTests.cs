@@ -58,18 +58,18 @@ public sealed class FailoverPlanTests
         { "two primaries", v => With(v, "pg02", n => n with { Role = NodeRole.Primary }), Reason.SplitBrain, "pg01 and pg02" },
         {
             "key names another", v => v with { PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5502", 1, 1, 1) },
-            Reason.PreflightFailed, "etcd names 127.0.0.1:5502"
+            Reason.PreflightFailed, "etcd lists 127.0.0.1:5502"
         },
         { "an agent is silent", v => Silent(v, "pg03"), Reason.AgentUnreachable, "pg03" },
         {
             "nobody is synchronous",
             v => With(With(v, "pg02", n => n with { SyncState = SyncState.Async }), "pg03", n => n with { SyncState = SyncState.Async }),
-            Reason.NoEligibleCandidate, "no standby is synchronous"
+            Reason.NoEligibleCandidate, "no synchronous standby"
         },
         { "archiver behind", v => Server(v, "pg01", s => s with { ArchiveBacklog = 17 }), Reason.PreflightFailed, "17 WAL segments" },
         {
             "archiver failing", v => Server(v, "pg01", s => s with { ArchiverFailing = true }), Reason.PreflightFailed,
-            "whose last run failed"
+            "archive_command failed"
         },
         {
             "logical slot", v => Server(v, "pg01", s => s with { Slots = [new ReplicationSlot("sub1", true, true, false)] }),
@@ -77,16 +77,16 @@ public sealed class FailoverPlanTests
         },
         {
             "target sorts otherwise", v => Server(v, "pg02", s => s with { OtherCollations = ["shop"] }), Reason.TargetNotEligible,
-            "pg02 sorts text otherwise than the one that shop was built on"
+            "on pg02 differs from the one recorded for shop"
         },
         {
             "pooler silent", v => Pooler(v, "app", p => p with { State = PoolerState.Unreachable, Evidence = "refused" }),
             Reason.PoolerUnreachable, "app"
         },
-        { "pooler paused", v => Pooler(v, "app", p => p with { State = PoolerState.Paused }), Reason.PreflightFailed, "app is Paused" },
+        { "pooler paused", v => Pooler(v, "app", p => p with { State = PoolerState.Paused }), Reason.PreflightFailed, "app is already Paused" },
         {
             "pooler elsewhere", v => Pooler(v, "app", p => p with { PointsTo = "127.0.0.1:5502" }), Reason.PreflightFailed,
-            "app leads to 127.0.0.1:5502"
+            "app points to 127.0.0.1:5502"
         },
         { "no proxy", v => v with { Poolers = [.. v.Poolers.Select(p => p with { Proxy = null })] }, Reason.PoolerUnreachable, "no proxy" },
     };
@@ -131,7 +131,7 @@ public sealed class FailoverPlanTests
 
     [Theory]
     [InlineData("pg09", Reason.NodeNotFound, "pg09")]
-    [InlineData("pg01", Reason.TargetNotEligible, "is the primary already")]
+    [InlineData("pg01", Reason.TargetNotEligible, "is already the primary")]
     public void A_target_that_cannot_be_is_refused(string target, Reason reason, string evidence)
     {
         var refusal = Assess(Sound(), new FailoverRequest { Target = target }).Refusal;
@@ -145,14 +145,14 @@ public sealed class FailoverPlanTests
         { v => With(v, "pg02", n => n with { NoFailover = true }), "no_failover" },
         { v => With(v, "pg02", n => n with { Suspended = "suspended by ann@db: a new disk" }), "suspended by ann@db: a new disk" },
         {
-            v => v with { Nodes = [.. v.Nodes.Select(n => n.Name == "pg02" ? n with { CannotLead = "its guard does not start" } : n)] },
-            "its guard does not start"
+            v => v with { Nodes = [.. v.Nodes.Select(n => n.Name == "pg02" ? n with { CannotLead = "its software watchdog does not start" } : n)] },
+            "its software watchdog does not start"
         },
         { v => With(v, "pg02", n => n with { State = NodeState.NotStreaming, SyncState = SyncState.None }), "NotStreaming" },
-        { v => With(v, "pg02", n => n with { Upstream = "pg03" }), "does not stream from the primary but from pg03" },
+        { v => With(v, "pg02", n => n with { Upstream = "pg03" }), "(upstream: pg03)" },
         { v => With(v, "pg02", n => n with { LagBytes = 17L << 20 }), "17825792 bytes to replay" },
-        { v => Server(v, "pg02", s => s with { ReplayPaused = true }), "replay is paused" },
-        { v => Server(v, "pg02", s => s with { ApplyDelayMs = 5000 }), "recovery_min_apply_delay is 5000 ms" },
+        { v => Server(v, "pg02", s => s with { ReplayPaused = true }), "paused WAL replay" },
+        { v => Server(v, "pg02", s => s with { ApplyDelayMs = 5000 }), "recovery_min_apply_delay of 5000 ms" },
         { v => Server(v, "pg02", s => s with { SystemIdentifier = "2" }), "another cluster" },
     };
 
@@ -233,7 +233,7 @@ public sealed class FailoverPlanTests
         Assert.Equal("pg02", assessment.To);
         Assert.Equal(refusal, assessment.Refusal?.Reason);
         Assert.Contains(
-            "2 of them have to answer and have no more than pg02, " + (refusal is null ? "2 do" : "1 do"),
+            "2 of them must report no more WAL than pg02; " + (refusal is null ? "2 did" : "1 did"),
             assessment.Checks.Single(c => c.Name == "EveryCommitVouchedFor").Evidence, StringComparison.Ordinal);
         Assert.Null(Assess(view, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal);
     }
@@ -313,7 +313,7 @@ public sealed class FailoverPlanTests
     public void A_node_out_of_service_may_be_switched_off_with_its_pooler()
     {
         var off = With(
-            Silent(Sound(), "pg03"), "pg03", n => n with { Suspended = "handed over by agent of pg03: its agent was asked to stop" });
+            Silent(Sound(), "pg03"), "pg03", n => n with { Suspended = "drained by agent of pg03: its agent was asked to stop" });
         off = Pooler(off, "app", p => p with { Node = "pg03", State = PoolerState.Unreachable, Evidence = "refused" });
         off = off with { Poolers = [.. off.Poolers.Select(p => p.Name == "app" ? p with { Proxy = null } : p)] };
 
@@ -323,8 +323,8 @@ public sealed class FailoverPlanTests
         Assert.Equal("pg02", plan.To);
         Assert.DoesNotContain("pg03", string.Join(',', plan.Steps.Select(s => s.Node)), StringComparison.Ordinal);
         Assert.Equal(
-            ["the agent of pg03, handed over by agent of pg03: its agent was asked to stop, does not answer: connection refused",
-                "pooler app beside pg03, handed over by agent of pg03: its agent was asked to stop, does not answer: refused"],
+            ["the agent of pg03, drained by agent of pg03: its agent was asked to stop, does not respond: connection refused",
+                "pooler app on pg03, drained by agent of pg03: its agent was asked to stop, does not respond: refused"],
             plan.Checks.Where(c => c.Name is "AgentAnswers" or "PoolerAnswers")
                 .Select(c => c.Status == CheckStatus.Warning ? c.Evidence : ""));
 
@@ -336,7 +336,7 @@ public sealed class FailoverPlanTests
     [Fact]
     public void A_node_out_of_service_that_still_answers_follows_afterwards_and_nothing_waits_for_it()
     {
-        var plan = Assess(With(Sound(), "pg03", n => n with { Suspended = "handed over by agent of pg03: its agent was asked to stop" }));
+        var plan = Assess(With(Sound(), "pg03", n => n with { Suspended = "drained by agent of pg03: its agent was asked to stop" }));
 
         Assert.DoesNotContain(plan.Steps, s => s.Name == "cascade");
         Assert.Equal("pg01,pg03", plan.Steps.Single(s => s.Name == "follow").Node);
@@ -357,7 +357,7 @@ public sealed class FailoverPlanTests
         var refusal = Assess(view).Refusal!;
 
         Assert.Equal(Reason.InvalidConfiguration, refusal.Reason);
-        Assert.Contains($"pooler app would not lead to the new primary: {mistake ?? error}", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains($"pooler app cannot be repointed to a new primary: {mistake ?? error}", refusal.Message, StringComparison.Ordinal);
         Assert.Null(Assess(view, new FailoverRequest { Force = true }).Refusal);
     }
 
@@ -383,7 +383,7 @@ public sealed class FailoverPlanTests
         Assert.All(assessment.Steps, s => Assert.DoesNotContain("app", s.Node, StringComparison.Ordinal));
         Assert.Contains(
             assessment.Checks,
-            c => c is { Status: CheckStatus.Warning } && c.Evidence.Contains("app is left out: it shuts down", StringComparison.Ordinal));
+            c => c is { Status: CheckStatus.Warning } && c.Evidence.Contains("app will not be paused: it shuts down", StringComparison.Ordinal));
     }
 
     [Fact]

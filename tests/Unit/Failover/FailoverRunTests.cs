@@ -154,13 +154,13 @@ public sealed class FailoverRunTests : IDisposable
         var report = await RunAsync(new FailoverRequest());
 
         Assert.Equal((OperationOutcome.NeedsOperator, Reason.StepTimeout, "pg02"), (report.Outcome, report.ErrorReason, report.NewPrimary));
-        Assert.StartsWith("app: the pooler does not lead to pg02 after", report.Error, StringComparison.Ordinal);
+        Assert.StartsWith("app: the pooler does not point to pg02 after", report.Error, StringComparison.Ordinal);
         Assert.EndsWith("app.ini, line 7", report.Error, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData(true, "app: connection refused")]
-    [InlineData(false, "app: the pooler leads to pg02, but was not resumed in time")]
+    [InlineData(false, "app: the pooler points to pg02, but was not resumed in time")]
     public async Task A_pooler_that_leads_to_the_new_primary_and_is_not_resumed_is_named_for_that(bool failsFirst, string expected)
     {
         _config = _config with
@@ -225,7 +225,7 @@ public sealed class FailoverRunTests : IDisposable
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.LockHeld), (report.Outcome, report.ErrorReason));
         Assert.StartsWith(
-            "1 poolers (app left to the pause of somebody else)",
+            "1 poolers (still paused by another caller: app)",
             report.Steps.Single(s => s is { Name: "pause", Phase: StepPhase.Undo }).Detail, StringComparison.Ordinal);
     }
 
@@ -269,7 +269,7 @@ public sealed class FailoverRunTests : IDisposable
         Assert.True(report.Outcome == outcome, report.Error);
         Assert.Equal(
             outcome == OperationOutcome.RolledBack,
-            report.Error?.Contains("pooler new serves clients now", StringComparison.Ordinal) == true);
+            report.Error?.Contains("pooler new is now serving clients", StringComparison.Ordinal) == true);
     }
 
     [Theory]
@@ -288,7 +288,7 @@ public sealed class FailoverRunTests : IDisposable
         Assert.True(report.Outcome == outcome, report.Error);
         Assert.Equal(
             outcome == OperationOutcome.RolledBack,
-            report.Error?.Contains("pooler new serves clients now", StringComparison.Ordinal) == true);
+            report.Error?.Contains("pooler new is now serving clients", StringComparison.Ordinal) == true);
     }
 
     private async Task<OperationReport> RunAsync(FailoverRequest request, Action? meanwhile = null)

@@ -24,6 +24,6 @@ public sealed class TargetSynchronousCheckTests
 
     [Fact]
     public void The_remedy_has_a_list_that_would_do() => Assert.Contains(
-        "on b: ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (\"a\", \"c\")'",
+        "on b, run ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (\"a\", \"c\")'",
         TargetSynchronousCheck.Run(SynchronousMode.Manual, "ANY 1 (b)", "b", "", Nodes)!.Remedy, StringComparison.Ordinal);
 }

@@ -190,7 +190,7 @@ public sealed class CheckupTests
         var full = WithMember(
             View.Store.Endpoints[1] with { IsFull = true }) with { Consensus = Agreed(HealthState.Healthy) with { Present = [] } };
         Assert.StartsWith(
-            "make room in etcd", Checkup.Run(full).Single(c => c is { Name: "Consensus", Status: CheckStatus.Failed }).Remedy,
+            "free space in etcd", Checkup.Run(full).Single(c => c is { Name: "Consensus", Status: CheckStatus.Failed }).Remedy,
             StringComparison.Ordinal);
 
         var draining = WithPooler(Changed(p => p with { Settings = null, ShutsDown = true }));

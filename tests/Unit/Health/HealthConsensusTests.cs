@@ -50,7 +50,7 @@ public sealed class HealthConsensusTests
     {
         var onlyThird = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true), ("G2", true));
         Assert.Equal(["G1"], onlyThird.Healthy);
-        Assert.Equal("does not know this node", onlyThird.See().Of("G2").Votes[0].Evidence);
+        Assert.Equal("has not probed this node", onlyThird.See().Of("G2").Votes[0].Evidence);
         Assert.Equal(
             ["G1", "G2"],
             new Clinic().Round("P1", ("G1", true), ("G2", true)).Round("P2", ("G1", true), ("G2", true)).Round("P3", ("G1", true)).Healthy);

@@ -146,7 +146,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
         _time.Advance(Times.ProbeTimeout);
         await Eventually.TrueAsync(() => _monitor.SinceWritten is not null);
 
-        Assert.Equal("its agent does not answer within 1 s", _monitor.LastProbe("G1")!.Detail);
+        Assert.Equal("the agent did not respond within 1 s", _monitor.LastProbe("G1")!.Detail);
         Assert.Equal(TimeSpan.Zero, _monitor.LastProbe("G2")!.Latency);
         Assert.True(_monitor.LastProbe("G2")!.Success);
 

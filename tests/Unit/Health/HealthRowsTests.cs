@@ -57,7 +57,7 @@ public sealed class HealthRowsTests
         Assert.Equal((2, false), (quorum.Needed, quorum.HasQuorum));
         Assert.Equal(["G1", "G2", "G3", "old", "witness"], quorum.Observers.Select(o => o.Name));
         Assert.Equal(
-            ["", "has written nothing", "has written nothing", "has not looked for 70.0 s", "has not looked for 15.0 s"],
+            ["", "has not reported", "has not reported", "last probed 70.0 s ago", "last probed 15.0 s ago"],
             quorum.Observers.Select(o => o.Evidence));
         Assert.Equal([true, true, true, false, false], quorum.Observers.Select(o => o.IsAgent));
         Assert.Equal(["G1"], quorum.Observers[0].SeesHealthy);

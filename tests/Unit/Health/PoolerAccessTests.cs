@@ -41,7 +41,7 @@ public sealed class PoolerAccessTests
         var check = Assert.Single(Check(primary, standby));
         Assert.Equal(CheckStatus.Warning, check.Status);
         Assert.StartsWith(
-            "pg_hba.conf of pg01 lets pooler app in from 10.0.0.9 (database shop, user app), and that of pg02 does not", check.Evidence,
+            "pg_hba.conf on pg01 accepts pooler app from 10.0.0.9 (database shop, user app), but pg_hba.conf on pg02", check.Evidence,
             StringComparison.Ordinal);
     }
 

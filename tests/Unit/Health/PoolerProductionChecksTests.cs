@@ -23,7 +23,7 @@ public sealed class PoolerProductionChecksTests
     [Fact]
     public void The_limitation_of_an_old_PgBouncer_is_stated() => Assert.Contains(
         PoolerProductionChecks.Run([Pooler("1.18.0", "transaction", 5000, 5, 0)]),
-        c => c.Evidence.Contains("cannot keep prepared statements", StringComparison.Ordinal));
+        c => c.Evidence.Contains("does not support prepared statements", StringComparison.Ordinal));
 
     [Fact]
     public void Settings_that_an_older_keeper_does_not_report_never_pass() => Assert.Empty(

@@ -43,9 +43,9 @@ public sealed class ReadRouterTests
     {
         var error = Refused(
             Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy));
-        Assert.StartsWith("no suitable node of cluster 'c' to serve the read: P is not healthy: seen", error, StringComparison.Ordinal);
+        Assert.StartsWith("no node of cluster 'c' can serve the read: P is not healthy: seen", error, StringComparison.Ordinal);
         Assert.Contains("; S1 is not healthy: seen", error, StringComparison.Ordinal);
-        Assert.StartsWith("no suitable node", Refused(Within16), StringComparison.Ordinal);
+        Assert.StartsWith("no node of cluster", Refused(Within16), StringComparison.Ordinal);
     }
 
     // Its agent says that it crashed, or says nothing: no standby streams then.
@@ -58,9 +58,9 @@ public sealed class ReadRouterTests
 
         Assert.Equal("S1", Choose(Within16, away, Quiet("S1", 16)).Name);
         Assert.Equal("S2", Choose(Within16, away, Quiet("S1", 17), Quiet("S2", 0)).Name);
-        Assert.Contains("S1 is 17 bytes behind, the limit is 16", Refused(Within16, away, Quiet("S1", 17)), StringComparison.Ordinal);
+        Assert.Contains("S1 is 17 bytes behind (limit 16)", Refused(Within16, away, Quiet("S1", 17)), StringComparison.Ordinal);
         Assert.Contains(
-            "S1 does not stream", Refused(Within16, away, Quiet("S1", 0), Quiet("S2", 17, timeline: 2)), StringComparison.Ordinal);
+            "S1 is not streaming", Refused(Within16, away, Quiet("S1", 0), Quiet("S2", 17, timeline: 2)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -84,7 +84,7 @@ public sealed class ReadRouterTests
     public void Only_an_inconsistent_node_is_healthy()
     {
         var error = Refused(Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 17));
-        Assert.Contains("S1 is 17 bytes behind, the limit is 16", error, StringComparison.Ordinal);
+        Assert.Contains("S1 is 17 bytes behind (limit 16)", error, StringComparison.Ordinal);
 
         // A healthy primary does not get the reads of standbys that fall behind.
         Assert.Contains("S1 is 17 bytes behind", Refused(Within16, Primary, Node("S1", NodeRole.Standby, 17)), StringComparison.Ordinal);
@@ -110,7 +110,7 @@ public sealed class ReadRouterTests
         var quiet = Node("S1", NodeRole.Standby, 0);
         Assert.Equal("P", Choose(Within16, Primary, Quiet("S1", 0)).Name);
         Assert.Equal("P", Choose(Within16, Primary, quiet with { Avoided = true }).Name);
-        Assert.Contains("P had too many errors of late", Refused(Within16, Primary with { Avoided = true }), StringComparison.Ordinal);
+        Assert.Contains("too many recent errors", Refused(Within16, Primary with { Avoided = true }), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -120,7 +120,7 @@ public sealed class ReadRouterTests
         var quiet = Quiet("S1", null, new Lsn(100));
         Assert.Equal("S1", Choose(request, Primary with { Node = Primary.Node with { Timeline = 1 } }, quiet).Name);
         Assert.Contains(
-            "S1 does not stream and has replayed 0/63, not 0/64",
+            "S1 is not streaming and has not replayed 0/64 (replay position 0/63)",
             Refused(request, Primary with { Health = HealthState.Unhealthy }, Quiet("S1", 0, new Lsn(99))), StringComparison.Ordinal);
 
         // The primary was promoted without it: what it has there is not what was written there.
@@ -153,7 +153,7 @@ public sealed class ReadRouterTests
             "2.001 s behind", Refused(request, Node("S1", NodeRole.Standby, 16, seconds: 2.001, replayed: new Lsn(100))),
             StringComparison.Ordinal);
         Assert.Contains(
-            "has replayed 0/63, not 0/64", Refused(request, Node("S1", NodeRole.Standby, 16, seconds: 2, replayed: new Lsn(99))),
+            "0/64 (replay position 0/63)", Refused(request, Node("S1", NodeRole.Standby, 16, seconds: 2, replayed: new Lsn(99))),
             StringComparison.Ordinal);
     }
 

@@ -14,7 +14,7 @@ public sealed class SlotCheckupTests
         var check = Assert.Single(
             SlotCheckup.Run(View("pg02", s => s with { Lsn = new Lsn(96 << 20), Slots = [Reports] })),
             c => c.Status == CheckStatus.Warning);
-        Assert.Equal("nobody reads from slot reports, which keeps 80 MiB of WAL, of the standby pg02", check.Evidence);
+        Assert.Equal("standby pg02 has inactive slots: reports (retains 80 MiB of WAL)", check.Evidence);
         Assert.EndsWith("SELECT pg_drop_replication_slot('reports');", check.Remedy, StringComparison.Ordinal);
         Assert.DoesNotContain(
             SlotCheckup.Run(View("pg02", s => s with { Slots = [Reports with { Active = true }, Reports with { Synced = true }] })),
@@ -22,14 +22,14 @@ public sealed class SlotCheckupTests
     }
 
     [Theory]
-    [InlineData("15.10", "begin anew")]
-    [InlineData("18.1", "has read on")]
+    [InlineData("15.10", "PostgreSQL 17 and later")]
+    [InlineData("18.1", "consumer advances")]
     public void A_logical_slot_that_would_be_lost_is_named_for_each_standby(string version, string remedy)
     {
         var check = SlotCheckup.Run(View("pg01", s => s with { ServerVersion = version, Slots = [Reports], SlotWalKeepMegabytes = 100 }))
             .Single(c => c.Name == "LogicalSlots");
         Assert.Equal(CheckStatus.Warning, check.Status);
-        Assert.Contains("to pg02 reports; to pg03 reports", check.Evidence, StringComparison.Ordinal);
+        Assert.Contains("pg02 lacks reports; pg03 lacks reports", check.Evidence, StringComparison.Ordinal);
         Assert.Contains(remedy, check.Remedy, StringComparison.Ordinal);
     }
 

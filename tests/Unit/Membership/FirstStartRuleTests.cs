@@ -13,15 +13,15 @@ public sealed class FirstStartRuleTests
     [InlineData("cp1", "e", null)]
     [InlineData("cp1", "-", "the agent of pg02 has not reported yet")]
     [InlineData("-", "-", "the agent of pg01 and pg02 has not reported yet")]
-    [InlineData("cp1*", "cs1", "pg01 ran already before its agent came")]
-    [InlineData("cp1", "cs1*", "pg02 ran already before its agent came")]
-    [InlineData("cp1*", "-", "pg01 ran already before its agent came")]
-    [InlineData("cp1", "cp1", "pg01 and pg02 are each no standby, and only one can be the primary")]
+    [InlineData("cp1*", "cs1", "PostgreSQL on pg01 was running before its agent started; run Initialize-PgCluster to adopt it")]
+    [InlineData("cp1", "cs1*", "PostgreSQL on pg02 was running before its agent started; run Initialize-PgCluster to adopt it")]
+    [InlineData("cp1*", "-", "PostgreSQL on pg01 was running before its agent started; run Initialize-PgCluster to adopt it")]
+    [InlineData("cp1", "cp1", "pg01 and pg02 have the data directories of primaries, but a cluster can have only one")]
     [InlineData("cs1", "cs1", "pg01 and pg02 are standbys, and there is no primary")]
-    [InlineData("cp1", "cs2", "pg01 and pg02 are not of one cluster")]
-    [InlineData("e", "e", "there is no server yet: Initialize-PgCluster -New makes the first one")]
-    [InlineData("cp1", "o", "what the data directory of pg02 holds is not clear")]
-    [InlineData("u", "cs1", "what the data directory of pg01 holds is not clear")]
+    [InlineData("cp1", "cs2", "pg01 and pg02 have different system identifiers")]
+    [InlineData("e", "e", "no node has a database yet; run Initialize-PgCluster -New to create one")]
+    [InlineData("cp1", "o", "the content of the data directory of pg02 is not recognized")]
+    [InlineData("u", "cs1", "the content of the data directory of pg01 is not recognized")]
     public void Agents_begin_only_when_nothing_is_in_doubt(string first, string second, string? why) => Assert.Equal(
         why,
         FirstStartRule.WhyWait(

@@ -133,8 +133,8 @@ public sealed class MemberOverlayTests
     [InlineData("pg02", """{"log_file":"/a\nb"}""", "log_file")]
     [InlineData("pg02", """{"failure_domain":"\u001b[2J"}""", "failure_domain")]
     [InlineData("a\"b", """{"host":"h","agent":"h:1","http":"h:2"}""", "name")]
-    [InlineData("PG01", """{"host":"h","agent":"h:1","http":"h:2"}""", "a name that no other has")]
-    [InlineData("pg09", """{"host":"10.0.0.1","agent":"h:1","http":"h:2"}""", "an address that no other node has")]
+    [InlineData("PG01", """{"host":"h","agent":"h:1","http":"h:2"}""", "names must be unique")]
+    [InlineData("pg09", """{"host":"10.0.0.1","agent":"h:1","http":"h:2"}""", "needs its own address")]
     public void What_a_file_would_be_refused_for_is_left_out_as_a_whole(string name, string json, string why)
     {
         var members = With((name, MemberRecord.FromJson(json)!));

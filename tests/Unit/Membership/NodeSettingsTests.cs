@@ -88,9 +88,9 @@ public sealed class NodeSettingsTests
     }
 
     [Theory]
-    [InlineData("pg02", 2, CheckStatus.Warning, "only pg01 may lead then, which does")]
-    [InlineData("pg01", 2, CheckStatus.Warning, "only pg02 may lead then")]
-    [InlineData("pg02", 3, CheckStatus.Passed, "pg01, pg03 may lead")]
+    [InlineData("pg02", 2, CheckStatus.Warning, "only the current leader, pg01,")]
+    [InlineData("pg01", 2, CheckStatus.Warning, "only pg02 could become")]
+    [InlineData("pg02", 3, CheckStatus.Passed, "pg01, pg03 can become")]
     public void Who_is_left_to_lead_is_said(string name, int nodes, CheckStatus expected, string evidence)
     {
         var plan = Plans.Of(Facts(file: nodes == 3 ? Three() : File), new SetNodeRequest { Name = name, NoFailover = true });

@@ -102,7 +102,7 @@ public sealed class CibTests
     [Theory]
     [InlineData("", "Root element is missing")]
     [InlineData("Could not connect to the CIB", "Data at the root level is invalid")]
-    [InlineData("<crm_mon version=\"2.1.5\"/>", "its document is a <crm_mon>")]
+    [InlineData("<crm_mon version=\"2.1.5\"/>", "the root element is <crm_mon>")]
     public void Anything_else_is_refused_with_what_it_is(string text, string why)
     {
         var refused = Assert.Throws<PgClusterException>(() => Cib.Parse(text));

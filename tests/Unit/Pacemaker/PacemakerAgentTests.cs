@@ -99,9 +99,9 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
 
         Assert.Equal(
             [
-                "Pacemaker has pg03 as the primary and pg01 as its synchronous standby",
-                "Pacemaker has pg02 as the primary and pg03 as its synchronous standby",
-                "Pacemaker has pg03 as the primary and pg02 as its synchronous standby"
+                "Pacemaker reports pg03 as the primary and pg01 as the synchronous standby",
+                "Pacemaker reports pg02 as the primary and pg03 as the synchronous standby",
+                "Pacemaker reports pg03 as the primary and pg02 as the synchronous standby"
             ],
             Said());
         Assert.Equal("10.0.0.3", _keys["/master"].Value);
@@ -228,7 +228,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     [Theory]
     [InlineData("pg01", "it does not")]
     [InlineData("pg02", "PRI")]
-    [InlineData("pg09", "it does not know it")]
+    [InlineData("pg09", "unknown to Pacemaker")]
     public async Task Nobody_but_the_synchronous_standby_is_asked_for(string target, string evidence)
     {
         Sees(SampleCib.Of("it does not stream", "PRI", "HS:sync"));
@@ -276,7 +276,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         await RefusedAsync(StatusCode.Unknown, "'crm resource migrate pg03' failed: no");
 
         Remove("/master/lock");
-        await RefusedAsync(StatusCode.Unknown, "'crm resource migrate pg03' failed: nobody holds the cluster's lock: take it first");
+        await RefusedAsync(StatusCode.Unknown, "'crm resource migrate pg03' failed: the cluster lock is not held; acquire it first");
         Assert.Empty(_done);
     }
 
@@ -346,7 +346,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         foreach (var order in orders)
         {
             var refusal = await Assert.ThrowsAsync<PgClusterException>(order);
-            Assert.Equal((Reason.NotSupportedHere, "Use the tools of Pacemaker."), (refusal.Reason, refusal.Remedy));
+            Assert.Equal((Reason.NotSupportedHere, "use the tools of Pacemaker, such as pcs or crm"), (refusal.Reason, refusal.Remedy));
         }
     }
 
@@ -499,7 +499,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
 
     private StoreEntry? Get(string key) => _keys.TryGetValue(key, out var entry) ? entry : null;
 
-    private List<string> Said() => [.. Logged().Where(m => m.StartsWith("Pacemaker has", StringComparison.Ordinal))];
+    private List<string> Said() => [.. Logged().Where(m => m.StartsWith("Pacemaker reports", StringComparison.Ordinal))];
 
     private void Sees(Cib cib) => _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(cib));
 

@@ -46,7 +46,7 @@ public sealed class PacemakerDataDirectoryTests
         var error = await Assert.ThrowsAsync<PgClusterException>(() => CompleteAsync(Node, "other"));
         Assert.Equal((Reason.InvalidConfiguration, "pg01"), (error.Reason, error.Target));
         Assert.StartsWith(
-            "node pg01 has no data_directory, and Pacemaker does not say which it is: Pacemaker runs no resource other", error.Message,
+            "node pg01 has no data_directory, and it could not be read from Pacemaker: Pacemaker has no resource other", error.Message,
             StringComparison.Ordinal);
     }
 

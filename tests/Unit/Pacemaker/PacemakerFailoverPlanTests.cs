@@ -38,7 +38,7 @@ public sealed class PacemakerFailoverPlanTests
 
         Assert.Equal(Reason.TargetNotEligible, refused.Refusal!.Reason);
         Assert.Contains(
-            "Pacemaker does not have it as the synchronous standby: HS:potential", refused.Refusal!.Message, StringComparison.Ordinal);
+            "is not Pacemaker's synchronous standby: HS:potential", refused.Refusal!.Message, StringComparison.Ordinal);
         Assert.Equal(Reason.NodeNotFound, Assess(SamplePacemaker.Sound(), new FailoverRequest { Target = "pg09" }).Refusal!.Reason);
     }
 
@@ -52,7 +52,7 @@ public sealed class PacemakerFailoverPlanTests
         },
         {
             "another primary there", v => v.Seen(p => p with { Primary = "pg02" }), Reason.PreflightFailed,
-            "Pacemaker has pg02 as the primary, and pg01 runs as one"
+            "Pacemaker reports pg02 as the primary, but pg01 runs as one"
         },
         {
             "the target has failed",

@@ -8,7 +8,7 @@ public sealed class PacemakerRepairTests
 {
     public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, string, string>
     {
-        { "maintenance", v => v.Seen(p => p with { InMaintenance = true }), "neither stop nor start", "Resume-PgCluster" },
+        { "maintenance", v => v.Seen(p => p with { InMaintenance = true }), "maintenance mode", "Resume-PgCluster" },
         {
             "out of service", v => v.With("pg03", n => n with { Suspended = "ann@db, patching" }), "ann@db, patching",
             "Resume-PgClusterNode pg03"
@@ -16,7 +16,7 @@ public sealed class PacemakerRepairTests
         {
             "in standby",
             v => v.Seen(p => p with { Members = [.. p.Members.Select(m => m.Name == "pg03" ? m with { InStandby = true } : m)] }),
-            "in standby", "--name standby --delete"
+            "standby mode", "--name standby --delete"
         },
     };
 

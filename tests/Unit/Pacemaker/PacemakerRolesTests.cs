@@ -90,9 +90,9 @@ public sealed class PacemakerRolesTests
         var plain = healthy.Replace("<master id", "<clone id", StringComparison.Ordinal)
             .Replace("</master>", "</clone>", StringComparison.Ordinal);
 
-        Assert.Contains("of that agent there is Postgresql", Refusal(healthy, "pgsql"), StringComparison.Ordinal);
+        Assert.Contains("pgsql resources: Postgresql", Refusal(healthy, "pgsql"), StringComparison.Ordinal);
         Assert.Contains(
-            "there is none", Refusal(healthy.Replace("type=\"pgsql\"", "type=\"pgsqlms\"", StringComparison.Ordinal), ""),
+            "pgsql resources: none", Refusal(healthy.Replace("type=\"pgsql\"", "type=\"pgsqlms\"", StringComparison.Ordinal), ""),
             StringComparison.Ordinal);
         Assert.Contains("promotable=true", Refusal(plain, ""), StringComparison.Ordinal);
         Assert.Equal(

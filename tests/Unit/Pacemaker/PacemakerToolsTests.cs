@@ -40,7 +40,7 @@ public sealed class PacemakerToolsTests : IDisposable
         Script("corosync-cfgtool", "exit 0");
 
         Assert.Contains(
-            "no address of node 9", (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("9", Token))).Message,
+            "no address for node 9", (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("9", Token))).Message,
             StringComparison.Ordinal);
     }
 

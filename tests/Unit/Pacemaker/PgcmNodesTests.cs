@@ -69,7 +69,7 @@ public sealed class PgcmNodesTests
             (true, NodeRole.Standby, NodeState.Running, SyncState.Sync),
             (nodes[2].IsPgcm, nodes[2].Node.Role, nodes[2].Node.State, nodes[2].Node.SyncState));
         Assert.Equal(("pg01", 5, 0x100L), (nodes[2].Node.Upstream, nodes[2].Node.Timeline, nodes[2].Node.LagBytes));
-        Assert.Equal("pgsql-cluster-manager's agent; as pg01 sees it in Pacemaker: HS:sync", nodes[2].Node.Evidence);
+        Assert.Equal("pgsql-cluster-manager agent; Pacemaker on pg01 reports: HS:sync", nodes[2].Node.Evidence);
         Assert.Equal(SyncState.Potential, nodes[1].Node.SyncState);
     }
 
@@ -91,7 +91,7 @@ public sealed class PgcmNodesTests
         Assert.Equal(
             (true, NodeRole.Primary, NodeState.Running, 5),
             (nodes[0].IsPgcm, nodes[0].Node.Role, nodes[0].Node.State, nodes[0].Node.Timeline));
-        Assert.Equal("pgsql-cluster-manager's agent; as pg03 sees it in Pacemaker: PRI", nodes[0].Node.Evidence);
+        Assert.Equal("pgsql-cluster-manager agent; Pacemaker on pg03 reports: PRI", nodes[0].Node.Evidence);
         Assert.Equal((false, SyncState.Sync), (nodes[2].IsPgcm, nodes[2].Node.SyncState));
         Assert.Equal(("pg01", SyncState.Potential), (nodes[1].Node.Upstream, nodes[1].Node.SyncState));
     }
@@ -103,7 +103,7 @@ public sealed class PgcmNodesTests
 
         Assert.Empty(assessment.Steps);
         Assert.Equal(Reason.ForeignAgent, assessment.Refusal!.Reason);
-        Assert.Contains("start pgcluster supervise there", assessment.Refusal!.Message, StringComparison.Ordinal);
+        Assert.Contains("with pgcluster supervise on one node", assessment.Refusal!.Message, StringComparison.Ordinal);
         Assert.Contains("pg01, pg02, pg03", assessment.Refusal!.Message, StringComparison.Ordinal);
         Assert.Equal(["StoreQuorum", "AgentOfOurs"], assessment.Checks.Select(c => c.Name));
     }
@@ -138,8 +138,8 @@ public sealed class PgcmNodesTests
         Assert.All(
             plan.Checks.Where(c => c.Name is "Slots" or "Archiver" or "PauseBlockers" or "AgentOfOurs"),
             c => Assert.Equal(CheckStatus.Warning, c.Status));
-        Assert.Contains(plan.Checks, c => c.Evidence.Contains("stays down after the move", StringComparison.Ordinal));
-        Assert.Contains("how much it has to replay is not known", plan.Candidates.Single(c => c.Node == "pg03").Reasons);
+        Assert.Contains(plan.Checks, c => c.Evidence.Contains("PGSQL.lock", StringComparison.Ordinal));
+        Assert.Contains("replay lag unknown", plan.Candidates.Single(c => c.Node == "pg03").Reasons);
 
         var refused = await AssessAsync(new FailoverRequest { BlockerPolicy = BlockerPolicy.Abort }, "pg01", "pg02");
         Assert.Equal(Reason.ForeignAgent, refused.Refusal!.Reason);

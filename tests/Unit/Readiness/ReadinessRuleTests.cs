@@ -14,39 +14,39 @@ public sealed class ReadinessRuleTests
     {
         { "nothing, as the primary", Sound, "pg01", "" },
         { "nothing, as a standby", Sound, "pg02", "" },
-        { "membership", Sound, "pg09", "is no node of the cluster" },
-        { "an agent", Sound.Silent("pg02"), "pg02", "its agent does not answer (connection refused)" },
+        { "membership", Sound, "pg09", "it is not a node of the cluster" },
+        { "an agent", Sound.Silent("pg02"), "pg02", "its agent does not respond (connection refused)" },
         {
             "etcd", Sound with { Store = new StoreHealth(false, 0, []), Leader = null }, "pg02",
-            "etcd does not answer, so that its role is not known"
+            "its role is unknown because etcd does not respond"
         },
-        { "a server", Sound.Down("pg02"), "pg02", "its PostgreSQL is Stopped (no postmaster runs)" },
+        { "a server", Sound.Down("pg02"), "pg02", "PostgreSQL is Stopped (no postmaster runs)" },
         {
             "a server that streams", Sound.With("pg02", n => n with { State = NodeState.NotStreaming }), "pg02",
-            "its PostgreSQL is NotStreaming"
+            "PostgreSQL is NotStreaming"
         },
-        { "a leader", Sound with { Leader = null }, "pg02", "no node leads, so that its role is not known" },
+        { "a leader", Sound with { Leader = null }, "pg02", "its role is unknown because there is no leader" },
         {
             "its promotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg02",
-            "it leads, and its PostgreSQL does not run as the primary yet"
+            "it is the leader, but does not run as the primary yet"
         },
         {
             "the new leader's promotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg03",
-            "pg02 leads, and does not run as the primary yet"
+            "the leader, pg02, does not run as the primary yet"
         },
         {
             "its demotion", Sound with { Leader = new LeaderRecord("pg02", 6, "term") }, "pg01",
-            "its PostgreSQL runs as a primary, and pg02 leads"
+            "it runs as a primary, but pg02 is the leader"
         },
-        { "the primary's server", Sound.Down("pg01"), "pg02", "pg01 leads, and does not run as the primary yet" },
-        { "the primary's agent", Sound.Silent("pg01"), "pg02", "pg01 leads, and does not run as the primary yet" },
+        { "the primary's server", Sound.Down("pg01"), "pg02", "the leader, pg01, does not run as the primary yet" },
+        { "the primary's agent", Sound.Silent("pg01"), "pg02", "the leader, pg01, does not run as the primary yet" },
         { "a stream", Sound.Server("pg01", s => s with { Standbys = [] }), "pg02", "it does not stream from pg01" },
         {
             "a stream that has caught up",
             Sound.Server("pg01", s => s with { Standbys = [.. s.Standbys.Select(p => p with { State = "catchup" })] }), "pg02",
             "it does not stream from pg01 yet: catchup"
         },
-        { "the timeline", Sound.With("pg02", n => n with { Timeline = 4 }), "pg02", "it is on timeline 4, and pg01 on 5" },
+        { "the timeline", Sound.With("pg02", n => n with { Timeline = 4 }), "pg02", "it is on timeline 4, but pg01 is on timeline 5" },
     };
 
     [Theory]
@@ -67,11 +67,11 @@ public sealed class ReadinessRuleTests
 
         var readiness = ReadinessRule.Judge(look, "pg02", NodeCondition.Ready);
 
-        Assert.Equal(["it is suspended by it@here: a new disk", "0 of 3 observers see it well, and 2 are needed"], readiness.Missing);
+        Assert.Equal(["it is suspended by it@here: a new disk", "0 of 3 observers report it healthy, but 2 are needed"], readiness.Missing);
         Assert.False(readiness.IsReady);
         Assert.True(ReadinessRule.Judge(look, "pg02", NodeCondition.InRole).IsReady);
         Assert.Equal(
-            ["what the observers see is not known"],
+            ["the votes of the health observers are unknown"],
             ReadinessRule.Judge(look with { Consensus = null }, "pg01", NodeCondition.Ready).Missing);
     }
 
@@ -95,11 +95,11 @@ public sealed class ReadinessRuleTests
     // What the resource agents say of pg02 and pg03 while a planned failover to pg01 settles.
     [Theory]
     [InlineData(
-        true, "HS:alone", "HS:alone", "Pacemaker does not see it stream yet (HS:alone)", "Pacemaker does not see it stream yet (HS:alone)")]
+        true, "HS:alone", "HS:alone", "Pacemaker does not report it as streaming yet (HS:alone)", "Pacemaker does not report it as streaming yet (HS:alone)")]
     [InlineData(
         true, "HS:async", "HS:alone", "Pacemaker has no synchronous standby yet (HS:async)",
-        "Pacemaker does not see it stream yet (HS:alone)")]
-    [InlineData(true, "HS:sync", "HS:alone", "", "Pacemaker does not see it stream yet (HS:alone)")]
+        "Pacemaker does not report it as streaming yet (HS:alone)")]
+    [InlineData(true, "HS:sync", "HS:alone", "", "Pacemaker does not report it as streaming yet (HS:alone)")]
     [InlineData(true, "HS:sync", "HS:potential", "", "")]
     [InlineData(true, "HS:async", "HS:sync", "", "")]
     [InlineData(false, "HS:async", "HS:async", "", "")]

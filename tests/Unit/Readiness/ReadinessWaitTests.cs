@@ -58,8 +58,8 @@ public sealed class ReadinessWaitTests
         var error = await Assert.ThrowsAsync<PgClusterException>(() => waiting);
         Assert.Equal(Reason.NodeNotReady, error.Reason);
         Assert.Equal(
-            "not ready within 700ms: pg02: its agent does not answer (connection refused); pg03: "
-                + "its PostgreSQL is Stopped (no postmaster runs)",
+            "not ready within 700ms: pg02: its agent does not respond (connection refused); pg03: "
+                + "PostgreSQL is Stopped (no postmaster runs)",
             error.Message);
     }
 

@@ -206,7 +206,7 @@ internal static class Checkup
                 (NodeState.Running, NodeRole.Standby) => new("StandbyStreams", CheckStatus.Failed,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{node.Name} streams on timeline {status.Timeline}, the primary writes timeline {primary.Node.Timeline}"),
+                        $"{node.Name} streams on timeline {status.Timeline}, but the primary is on timeline {primary.Node.Timeline}"),
                     "the standby replicates from another node; if its agent does not repoint it, check the agent log",
                     Reason.PostgresUnavailable),
                 (NodeState.Running, NodeRole.Primary) => new(
