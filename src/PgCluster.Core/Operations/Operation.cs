@@ -4,7 +4,7 @@ namespace PgCluster.Core.Operations;
 /// Base class of every change: plan, run, report. A subclass validates the observed state with pure checks and declares each step once,
 /// with <see cref="Step"/>. <see cref="OperationRunner"/> defines how steps are run and undone.
 /// </summary>
-internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string why, string actor) : IOperation
+internal abstract class Operation(TimeProvider time, TimeSpan undoTimeout, string why, string actor) : IOperation
 {
     /// <summary>The timeout of a step that copies data. It is effectively unlimited; the operator can cancel the step.</summary>
     protected static readonly TimeSpan NoHurry = TimeSpan.FromDays(7);
@@ -40,9 +40,9 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     }
 
     /// <summary>Creates the plan from the check results. Steps are added only if no check has failed.</summary>
-    protected OperationPlan MakePlan(OperationPlan judged, Action addSteps)
+    protected OperationPlan MakePlan(OperationPlan assessed, Action addSteps)
     {
-        Plan = judged with { Id = Guid.CreateVersion7(time.GetUtcNow()).ToString("n") };
+        Plan = assessed with { Id = Guid.CreateVersion7(time.GetUtcNow()).ToString("n") };
         if (Plan.Refusal is null)
         {
             addSteps();
@@ -57,14 +57,14 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     /// displayed: its work is done by <paramref name="atEnd"/>, which always runs, or by the undo of an earlier step.
     /// </summary>
     protected void Step(
-        string name, string text, IReadOnlyCollection<string>? nodes, TimeSpan budget, StepAction run,
+        string name, string text, IReadOnlyCollection<string>? nodes, TimeSpan timeout, StepAction run,
         (string Text, StepAction? Run) undo = default, StepAction? atEnd = null, bool pointOfNoReturn = false, bool triesAgain = false,
         bool lasting = false)
     {
         if (nodes is not { Count: 0 })
         {
             var shown = new PlanStep(
-                _steps.Count + 1, name, text, string.Join(",", nodes ?? []), budget.TotalSeconds, undo.Text ?? "", pointOfNoReturn);
+                _steps.Count + 1, name, text, string.Join(",", nodes ?? []), timeout.TotalSeconds, undo.Text ?? "", pointOfNoReturn);
             _steps.Add(
                 new OperationStep(shown, run) { UndoAsync = undo.Run, FinallyAsync = atEnd, TriesAgain = triesAgain, IsLasting = lasting });
         }
@@ -73,7 +73,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     /// <summary>Runs the steps. An override can hold resources that the steps share, and can add to the report.</summary>
     protected virtual async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var result = await new OperationRunner(time, undoBudget, observer).RunAsync(_steps, cancellationToken).ConfigureAwait(false);
+        var result = await new OperationRunner(time, undoTimeout, observer).RunAsync(_steps, cancellationToken).ConfigureAwait(false);
         var paused = result.Steps.FirstOrDefault(s => s is { Name: StepNames.Pause, Phase: StepPhase.Run });
         var resumed = result.Steps.FirstOrDefault(
             s => s is { Name: StepNames.Resume } or { Name: StepNames.Pause, Phase: StepPhase.Undo });

@@ -9,11 +9,11 @@ namespace PgCluster.Core.Operations;
 /// failures are reported. A step with <see cref="OperationStep.TriesAgain"/> is retried until its timeout while a peer is unreachable.
 /// (4) The one exception: if the point of no return fails with <see cref="PgClusterException.IsUndoSafe"/>, everything is undone.
 /// </summary>
-/// <param name="undoBudget">The timeout of each undo.</param>
+/// <param name="undoTimeout">The timeout of each undo.</param>
 /// <param name="observer">Notified of each step; may be null.</param>
-internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOperationObserver? observer = null)
+internal sealed class OperationRunner(TimeProvider time, TimeSpan undoTimeout, IOperationObserver? observer = null)
 {
-    private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly TimeProvider _time = time;
     private readonly IOperationObserver? _observer = observer;
@@ -38,7 +38,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
 
             begun.Push(step);
             var failure = await run.TryAsync(
-                step.Plan, StepPhase.Run, committed && step.TriesAgain ? Persistently(step.RunAsync) : step.RunAsync,
+                step.Plan, StepPhase.Run, committed && step.TriesAgain ? WithRetries(step.RunAsync) : step.RunAsync,
                 TimeSpan.FromSeconds(step.Plan.BudgetSeconds),
                 committed ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
 
@@ -56,13 +56,13 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
         {
             if (error is not null && !committed && step.UndoAsync is { } undo)
             {
-                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Undo, undo, undoBudget, CancellationToken.None)
+                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Undo, undo, undoTimeout, CancellationToken.None)
                     .ConfigureAwait(false) is not null;
             }
 
             if (step.FinallyAsync is { } last)
             {
-                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Release, last, undoBudget, CancellationToken.None)
+                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Release, last, undoTimeout, CancellationToken.None)
                     .ConfigureAwait(false) is not null;
             }
         }
@@ -77,7 +77,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
     }
 
     /// <summary>Retries while a peer is unreachable. The step cannot be undone, and the peer may recover before the timeout.</summary>
-    private StepAction Persistently(StepAction action) => async cancellationToken =>
+    private StepAction WithRetries(StepAction action) => async cancellationToken =>
     {
         PgClusterException? silence = null;
         while (true)
@@ -96,7 +96,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
                 throw silence;
             }
 
-            await Task.Delay(BetweenTries, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(RetryInterval, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (cancellationToken.IsCancellationRequested)
             {
                 throw silence;
@@ -115,26 +115,26 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
         public List<StepReport> Steps { get; } = [];
 
         public async Task<PgClusterException?> TryAsync(
-            PlanStep step, StepPhase phase, StepAction action, TimeSpan budget, CancellationToken cancellationToken)
+            PlanStep step, StepPhase phase, StepAction action, TimeSpan timeout, CancellationToken cancellationToken)
         {
             observer?.StepStarting(step, phase);
             var started = Elapsed;
-            using var budgetSource = new TimeLimit(budget, time, cancellationToken);
+            using var limit = new TimeLimit(timeout, time, cancellationToken);
             PgClusterException? failure = null;
             var detail = "";
             try
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                detail = await action(budgetSource.Token).ConfigureAwait(false);
+                detail = await action(limit.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested)
             {
                 failure = new PgClusterException(Reason.Cancelled, $"cancelled during step '{step.Name}'", e);
             }
-            catch (OperationCanceledException e) when (budgetSource.IsOver)
+            catch (OperationCanceledException e) when (limit.IsOver)
             {
                 failure = new PgClusterException(
-                    Reason.StepTimeout, $"step '{step.Name}' did not finish within {budget.TotalSeconds:0.###} s",
+                    Reason.StepTimeout, $"step '{step.Name}' did not finish within {timeout.TotalSeconds:0.###} s",
                     e) { Target = step.Node };
             }
             catch (PgClusterException e)

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal abstract class AgentLoop
 {
-    private string? _said;
+    private string? _lastLogged;
 
     /// <summary>The server as last probed; null before the first probe.</summary>
     public PostgresStatus? LastStatus => Node.Status;
@@ -85,5 +85,5 @@ internal abstract class AgentLoop
             .RunAsync(seen, cancellationToken);
 
     /// <summary>False if <paramref name="what"/> is the same as in the previous call. Used to avoid repeated log lines.</summary>
-    private protected bool IsNews(string what) => Interlocked.Exchange(ref _said, what) != what;
+    private protected bool IsNews(string what) => Interlocked.Exchange(ref _lastLogged, what) != what;
 }

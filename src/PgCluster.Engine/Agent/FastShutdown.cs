@@ -10,30 +10,30 @@ namespace PgCluster.Engine.Agent;
 internal static class FastShutdown
 {
     /// <summary>Falls back to an immediate shutdown if there is no progress, so that a hung standby cannot keep clients waiting.</summary>
-    public static async Task OrImmediateAsync(NodeContext node, TimeSpan patience)
+    public static async Task OrImmediateAsync(NodeContext node, TimeSpan timeout)
     {
-        if (!await TryAsync(node.Server, patience, node.Time))
+        if (!await TryAsync(node.Server, timeout, node.Time))
         {
-            NodeLog.ShutdownTooSlow(node.Logger, patience.TotalSeconds);
+            NodeLog.ShutdownTooSlow(node.Logger, timeout.TotalSeconds);
             await node.Server.Process.StopAsync(ShutdownMode.Immediate, CancellationToken.None);
         }
     }
 
     /// <summary>
-    /// Returns false if the checkpointer writes nothing for <paramref name="patience"/>. The server is then still shutting down.
+    /// Returns false if the checkpointer writes nothing for <paramref name="timeout"/>. The server is then still shutting down.
     /// </summary>
-    public static async Task<bool> TryAsync(IPostgresServer server, TimeSpan patience, TimeProvider time)
+    public static async Task<bool> TryAsync(IPostgresServer server, TimeSpan timeout, TimeProvider time)
     {
-        using var stalled = new CancellationTokenSource(patience, time);
+        using var stalled = new CancellationTokenSource(timeout, time);
         var progress = server.Process.ReadCheckpointProgress();
         var stop = server.Process.StopAsync(ShutdownMode.Fast, stalled.Token);
         while (!stop.IsCompleted)
         {
-            await Task.WhenAny(stop, Task.Delay(patience / 10, time));
+            await Task.WhenAny(stop, Task.Delay(timeout / 10, time));
             if (server.Process.ReadCheckpointProgress() is { } now && now != progress)
             {
                 progress = now;
-                stalled.CancelAfter(patience);
+                stalled.CancelAfter(timeout);
             }
         }
 

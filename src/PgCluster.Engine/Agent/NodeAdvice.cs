@@ -10,7 +10,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeAdvice
 {
     private readonly NodeContext _node;
-    private string? _advisedAbout;
+    private string? _advisedSubject;
 
     public NodeAdvice(NodeContext node) => _node = node;
 
@@ -21,7 +21,7 @@ internal sealed class NodeAdvice
 
         // Use a separate key for an unhealthy leader, because its loss later in the same term must be reported too.
         var about = situation.HoldsLease ? $"{lost.Term} not healthy" : lost.Term;
-        if (_advisedAbout == about)
+        if (_advisedSubject == about)
         {
             return;
         }
@@ -47,6 +47,6 @@ internal sealed class NodeAdvice
         }
 
         // Set this only after the write, so that the advice is retried if etcd did not respond.
-        _advisedAbout = about;
+        _advisedSubject = about;
     }
 }

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Agent;
 /// <summary>The requests that an agent serves: status queries, votes, and commands from the holder of the cluster lock.</summary>
 internal sealed class NodeCommands : AgentCommands, INodeAgent
 {
-    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
@@ -37,7 +37,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     {
         while (_node.Intent.StoppedFor is not null && !_returnTimer.IsCompleted)
         {
-            await Task.WhenAny(_returnTimer, Task.Delay(BetweenLooks, _node.Time));
+            await Task.WhenAny(_returnTimer, Task.Delay(PollInterval, _node.Time));
         }
     }
 
@@ -139,8 +139,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
             // Do not use the caller's token: if the caller dies now, the server must not be left configured as a standby but down. The
             // return timer stays armed until this is done.
-            using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
-            await _node.Server.Replication.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
+            using var followLimit = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
+            await _node.Server.Replication.FollowAsync(await WithSlotAsync(upstream, followLimit.Token), followLimit.Token);
             _node.Intend(i => i.Settle());
             await _node.Lease.ReleaseAsync($"{Name} is now a standby of {upstream.Name}", cancellationToken);
         }

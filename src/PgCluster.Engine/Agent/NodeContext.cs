@@ -266,11 +266,11 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Whether another node's PostgreSQL responds to a direct connection within a tenth of the lease.</summary>
     public async Task<bool> PostgresAnswersAsync(string name, CancellationToken cancellationToken)
     {
-        using var budget = new TimeLimit(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time, cancellationToken);
+        using var limit = new TimeLimit(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time, cancellationToken);
         try
         {
             var upstream = UpstreamOf(name);
-            return await Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, budget.Token).WaitAsync(budget.Token);
+            return await Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, limit.Token).WaitAsync(limit.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {

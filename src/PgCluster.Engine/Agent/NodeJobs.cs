@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeJobs(NodeContext node)
 {
     // Long enough for the rewind or the start of a small server, and shorter than the timeouts of operations.
-    private static readonly TimeSpan CommandPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(10);
 
     private volatile RunningJob? _current;
     private long _lastId;
@@ -75,7 +75,7 @@ internal sealed class NodeJobs(NodeContext node)
 
         try
         {
-            await CancelAsync(job, new($"requested by {actor}", ByOperator: true)).WaitAsync(CommandPatience, node.Time, cancellationToken);
+            await CancelAsync(job, new($"requested by {actor}", ByOperator: true)).WaitAsync(CommandTimeout, node.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -99,16 +99,16 @@ internal sealed class NodeJobs(NodeContext node)
             }
 
             gate.Dispose();
-            await UntilEndedAsync(job, CommandPatience, cancellationToken);
+            await UntilEndedAsync(job, CommandTimeout, cancellationToken);
         }
     }
 
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: the job is still running.</exception>
-    public async Task UntilEndedAsync(RunningJob job, TimeSpan patience, CancellationToken cancellationToken)
+    public async Task UntilEndedAsync(RunningJob job, TimeSpan timeout, CancellationToken cancellationToken)
     {
         try
         {
-            await job.Ended.WaitAsync(patience, node.Time, cancellationToken);
+            await job.Ended.WaitAsync(timeout, node.Time, cancellationToken);
         }
         catch (TimeoutException)
         {

@@ -16,9 +16,9 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     // How long a dead primary's listening sockets are held open if a pooler cannot be paused. After that, the port is free for an operator
     // who starts the server manually.
-    private static readonly TimeSpan HoldAtMost = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxSocketHold = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly NodeContext _node;
     private readonly NodeFailsafe _failsafe;
@@ -129,7 +129,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     {
         while (!_round.HasActed || !_node.Lease.CanBeRelieved || _node.Intent.StoppedFor is not null || !_failover.IsAtRest)
         {
-            await Task.Delay(BetweenLooks, _node.Time, cancellationToken);
+            await Task.Delay(PollInterval, _node.Time, cancellationToken);
         }
     }
 
@@ -174,7 +174,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
                 // Keep the sockets open until the poolers are paused. A pooler whose connection is refused before that rejects its own
                 // clients.
-                await paused.WaitAsync(HoldAtMost, _node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await paused.WaitAsync(MaxSocketHold, _node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);

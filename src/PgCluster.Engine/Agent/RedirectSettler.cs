@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Agent;
 /// database, and <see cref="RedirectDecider"/> chooses the action. Calls must not overlap.
 /// </summary>
 internal sealed partial class RedirectSettler(
-    IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger,
+    IPostgresServer server, IClusterStore store, TimeSpan gracePeriod, TimeProvider time, ILogger logger,
     IReadOnlyList<NodeConfig>? nodes = null)
 {
     // Since when this process has seen the cluster lock free, and for which run. Time from an earlier run does not count.
@@ -50,26 +50,26 @@ internal sealed partial class RedirectSettler(
     private async Task SettleAsync(bool locked, CancellationToken cancellationToken)
     {
         var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken);
-        var standing = Redirect.FromJson(entry?.Value);
-        if (!locked && standing is { State: RedirectState.Active, InCluster: false, SystemIdentifier: null }
-            && standing.NodeAt(nodes ?? []) is not null)
+        var current = Redirect.FromJson(entry?.Value);
+        if (!locked && current is { State: RedirectState.Active, InCluster: false, SystemIdentifier: null }
+            && current.NodeAt(nodes ?? []) is not null)
         {
             // Earlier versions recorded only the address, so the poolers would stay on that server after a failover.
             await store.CommitAsync(
                 [RedirectRecord.Unchanged(entry)],
-                [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken);
+                [new StoreOperation.Put(StoreKeys.Redirect, (current with { InCluster = true }).ToJson())], cancellationToken);
         }
 
-        if (!locked && standing is { State: RedirectState.Active, InCluster: false, Servers: not null })
+        if (!locked && current is { State: RedirectState.Active, InCluster: false, Servers: not null })
         {
-            await KeepAtPrimaryAsync(entry, standing, cancellationToken);
+            await KeepAtPrimaryAsync(entry, current, cancellationToken);
         }
         else
         {
             _search = null;
         }
 
-        if (standing is not { State: RedirectState.Pending } redirect)
+        if (current is not { State: RedirectState.Pending } redirect)
         {
             _unattended = null;
             return;
@@ -80,7 +80,7 @@ internal sealed partial class RedirectSettler(
             : (redirect.RunId, time.GetTimestamp());
         var pointer = await server.Queries.ReadPointerAsync(redirect.SourceDatabase, cancellationToken);
         switch (RedirectDecider.Decide(
-            redirect, pointer, _unattended is { } began ? time.GetElapsedTime(began.Since) : TimeSpan.Zero, patience))
+            redirect, pointer, _unattended is { } began ? time.GetElapsedTime(began.Since) : TimeSpan.Zero, gracePeriod))
         {
             case RedirectAction.Activate:
                 LogActivated(redirect.RunId, redirect.ToString(), await RedirectRecord.ActivateAsync(store, redirect, cancellationToken));
@@ -95,19 +95,19 @@ internal sealed partial class RedirectSettler(
         }
     }
 
-    private async Task KeepAtPrimaryAsync(StoreEntry? entry, Redirect standing, CancellationToken cancellationToken)
+    private async Task KeepAtPrimaryAsync(StoreEntry? entry, Redirect current, CancellationToken cancellationToken)
     {
-        if (_search is not { } search || search.Of != standing)
+        if (_search is not { } search || search.Of != current)
         {
-            _search = (standing, Task.WhenAll(standing.Servers!.Split(',')
+            _search = (current, Task.WhenAll(current.Servers!.Split(',')
                 .SelectMany(text => PrimaryAddress.TryParse(text, out var address) ? new[] { address } : []).Distinct().Select(AskAsync)));
         }
         else if (search.Answers.IsCompleted)
         {
             _search = null;
             var answers = await search.Answers;
-            var next = standing.AtPrimary([.. answers.Where(a => a.WhyNot is null).Select(a => a.Server)]);
-            if (next != standing && (await store.CommitAsync(
+            var next = current.AtPrimary([.. answers.Where(a => a.WhyNot is null).Select(a => a.Server)]);
+            if (next != current && (await store.CommitAsync(
                 [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())],
                 cancellationToken)).Succeeded)
             {

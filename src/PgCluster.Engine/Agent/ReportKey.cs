@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
 {
     private readonly KeptLease _lease = new(store, timeToLive);
-    private (IStoreLease Lease, string Says, DateTimeOffset At)? _written;
+    private (IStoreLease Lease, string Content, DateTimeOffset At)? _written;
 
     /// <summary>True while the lease is alive, which shows that etcd responds.</summary>
     public bool IsAlive => _lease.IsAlive;
@@ -28,15 +28,16 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
         }
 
         var lease = await _lease.GetAsync(cancellationToken);
-        var says = (report with { ObservedAt = default }).ToJson();
-        if (_written is { } last && (last.Lease, last.Says) == (lease, says) && (report.ObservedAt - last.At).Duration() < timeToLive / 2)
+        var content = (report with { ObservedAt = default }).ToJson();
+        if (_written is { } last && (last.Lease, last.Content) == (lease, content)
+            && (report.ObservedAt - last.At).Duration() < timeToLive / 2)
         {
             return;
         }
 
         _written = null;
         await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), lease, cancellationToken);
-        _written = (lease, says, report.ObservedAt);
+        _written = (lease, content, report.ObservedAt);
     }
 
     /// <summary>The write of a report, for use in the caller's transaction.</summary>

@@ -10,10 +10,10 @@ namespace PgCluster.Engine.Native;
 /// </summary>
 internal static class GuardWait
 {
-    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     // If the leader's agent is dead, its lease expires. If it is alive, it runs a round every second.
-    private static readonly TimeSpan BeyondTheLease = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ExtraWait = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns when the leader's watchdog is disarmed, or there is no leader.</summary>
     /// <exception cref="PgClusterException">
@@ -23,21 +23,21 @@ internal static class GuardWait
     public static async Task UntilOffAsync(
         IClusterStore store, ClusterConfig config, ClusterSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
     {
-        var budget = config.Leader.Ttl + BeyondTheLease;
+        var timeout = config.Leader.Ttl + ExtraWait;
         var began = time.GetTimestamp();
-        var saidAt = 0L;
+        var recordedAt = 0L;
         while (await store.GetLeaderAsync(cancellationToken) is { } leader)
         {
             var entry = await store.GetAsync(StoreKeys.LastLeader, cancellationToken);
             var isOff = LastLeader.FromJson(entry?.Value) is { Unguarded: true } last && last.Term == leader.Term;
 
             // The leader disarms its watchdog only after it has recorded that, so its next write is the proof.
-            if (isOff && saidAt != 0 && entry!.ModRevision > saidAt)
+            if (isOff && recordedAt != 0 && entry!.ModRevision > recordedAt)
             {
                 return;
             }
 
-            saidAt = !isOff ? 0 : saidAt == 0 ? entry!.ModRevision : saidAt;
+            recordedAt = !isOff ? 0 : recordedAt == 0 ? entry!.ModRevision : recordedAt;
             if (await store.GetAsync(StoreKeys.Suspended, cancellationToken) is null)
             {
                 if (time.GetUtcNow() >= suspension.Until)
@@ -52,7 +52,7 @@ internal static class GuardWait
                     + "machine's; run Test-PgCluster to compare the clocks") { Target = suspension.Cluster };
             }
 
-            if (time.GetElapsedTime(began) > budget)
+            if (time.GetElapsedTime(began) > timeout)
             {
                 throw new PgClusterException(
                     Reason.StepTimeout,
@@ -60,11 +60,11 @@ internal static class GuardWait
                         CultureInfo.InvariantCulture,
                         $"{suspension.Cluster} is in maintenance mode, but the leader {leader.Node} did not disarm its software "
                         + $"watchdog within "
-                        + $"{budget.TotalSeconds:0.###} s; do not stop its agent yet, "
+                        + $"{timeout.TotalSeconds:0.###} s; do not stop its agent yet, "
                         + $"or the watchdog will kill PostgreSQL")) { Target = leader.Node };
             }
 
-            await Task.Delay(BetweenLooks, time, cancellationToken);
+            await Task.Delay(PollInterval, time, cancellationToken);
         }
     }
 }

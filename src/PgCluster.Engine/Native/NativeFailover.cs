@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Native;
 /// <summary>The planned or forced failover under the native manager, where the agents stop and promote the servers.</summary>
 internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest request) : FailoverOperation(cluster, request)
 {
-    private static readonly TimeSpan BetweenLeaseChecks = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan LeasePollInterval = TimeSpan.FromMilliseconds(50);
 
     private bool _fences;
 
@@ -127,7 +127,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                     Reason.PlanStale, $"{leader.Node} has become the leader since the plan was created") { Target = leader.Node };
             }
 
-            await Task.Delay(BetweenLeaseChecks, Time, cancellationToken);
+            await Task.Delay(LeasePollInterval, Time, cancellationToken);
         }
 
         return $"{From} has released the leader lease";
@@ -201,8 +201,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         catch (Exception e)
         {
             // The agent may or may not have written the decision. An attempt to abandon the operation settles that either way.
-            using var budget = new CancellationTokenSource(Options.LockTimeout, Time);
-            if (await AbandonAsync(budget.Token))
+            using var limit = new CancellationTokenSource(Options.LockTimeout, Time);
+            if (await AbandonAsync(limit.Token))
             {
                 throw new PgClusterException(
                     Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e)
@@ -235,10 +235,10 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     private async Task<string> CascadeAsync(string[] nodes, CancellationToken cancellationToken)
     {
         // This is only an optimization. A standby that cannot cascade quickly is repointed after the promotion, like any other.
-        using var budget = new TimeLimit(Options.FollowTimeout / 6, Time, cancellationToken);
+        using var limit = new TimeLimit(Options.FollowTimeout / 6, Time, cancellationToken);
         try
         {
-            return await FollowAsync(nodes, Target.Name, budget.Token);
+            return await FollowAsync(nodes, Target.Name, limit.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {

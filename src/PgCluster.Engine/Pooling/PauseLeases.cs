@@ -25,8 +25,8 @@ internal sealed class PauseLeases(
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan LastRetry = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan ShutdownBudget = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
     // During an automatic failover, two agents request the same pause in quick succession. The second request needs no new PAUSE.
     private static readonly TimeSpan SurelyPaused = TimeSpan.FromSeconds(1);
@@ -39,7 +39,7 @@ internal sealed class PauseLeases(
     private readonly Queue<string> _finished = new();
     private Hold? _hold;
     private PoolerPause? _last;
-    private bool _isGivenAway;
+    private bool _isHandedOff;
     private bool _disposed;
 
     /// <summary>
@@ -255,7 +255,7 @@ internal sealed class PauseLeases(
             {
                 if (_hold is null or { Reached: true, Ending: null })
                 {
-                    _isGivenAway = true;
+                    _isHandedOff = true;
                     if (_hold is { } hold)
                     {
                         Disarm(hold);
@@ -266,7 +266,7 @@ internal sealed class PauseLeases(
             }
 
             _commands.Release();
-            await Task.Delay(BetweenLooks, timeProvider, cancellationToken);
+            await Task.Delay(PollInterval, timeProvider, cancellationToken);
         }
     }
 
@@ -275,12 +275,12 @@ internal sealed class PauseLeases(
     {
         lock (_sync)
         {
-            if (!_isGivenAway)
+            if (!_isHandedOff)
             {
                 return;
             }
 
-            _isGivenAway = false;
+            _isHandedOff = false;
             if (_hold is { Ending: null } hold)
             {
                 ArmUntil(hold);
@@ -325,7 +325,7 @@ internal sealed class PauseLeases(
 
             _disposed = true;
             hold = _hold;
-            if (hold is not null && !_isGivenAway)
+            if (hold is not null && !_isHandedOff)
             {
                 ending = BeginEnd(hold, "the controller is shutting down");
             }
@@ -335,7 +335,7 @@ internal sealed class PauseLeases(
         {
             try
             {
-                await ending.Done.WaitAsync(ShutdownBudget, timeProvider);
+                await ending.Done.WaitAsync(ShutdownTimeout, timeProvider);
             }
             catch (TimeoutException)
             {
@@ -369,8 +369,8 @@ internal sealed class PauseLeases(
             };
         }
 
-        using var budget = new CancellationTokenSource(timeout, timeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
+        using var limit = new CancellationTokenSource(timeout, timeProvider);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
         Hold hold;
         bool extends;
         bool isFresh;
@@ -429,7 +429,7 @@ internal sealed class PauseLeases(
         // If a caller extends a pause and then disconnects, the pause must stay for the callers that rely on it.
         return isFresh ? hold.Lease
             : extends
-            ? await ReachAsync(hold, holder, timeout, budget.Token, CancellationToken.None)
+            ? await ReachAsync(hold, holder, timeout, limit.Token, CancellationToken.None)
             : await ReachAsync(hold, holder, timeout, either.Token, cancellationToken);
     }
 
@@ -620,10 +620,10 @@ internal sealed class PauseLeases(
         await _commands.WaitAsync(cancellationToken);
         try
         {
-            using var budget = new TimeLimit(AttemptTimeout, timeProvider, cancellationToken);
+            using var limit = new TimeLimit(AttemptTimeout, timeProvider, cancellationToken);
             try
             {
-                return await command(budget.Token);
+                return await command(limit.Token);
             }
             catch (OperationCanceledException exception) when (!cancellationToken.IsCancellationRequested)
             {

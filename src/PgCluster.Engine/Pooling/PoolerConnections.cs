@@ -38,10 +38,10 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
             var isPrepared = false;
             try
             {
-                using var budget = new TimeLimit(Retry, time, cancellationToken);
-                var poolers = await ReadAsync(budget.Token);
+                using var limit = new TimeLimit(Retry, time, cancellationToken);
+                var poolers = await ReadAsync(limit.Token);
                 Volatile.Write(ref _known, poolers);
-                isPrepared = await poolers.PreparePauseAsync(poolers.Names, budget.Token);
+                isPrepared = await poolers.PreparePauseAsync(poolers.Names, limit.Token);
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

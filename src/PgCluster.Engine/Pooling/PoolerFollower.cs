@@ -150,17 +150,17 @@ internal sealed class PoolerFollower(
         var began = timeProvider.GetTimestamp();
         string error;
         var isAbsent = false;
-        using var budget = new TimeLimit(options.PoolerTimeout, timeProvider, cancellationToken);
+        using var limit = new TimeLimit(options.PoolerTimeout, timeProvider, cancellationToken);
         var doing = "writing the PgBouncer configuration";
         try
         {
-            await config.WriteAsync(target, budget.Token);
+            await config.WriteAsync(target, limit.Token);
             doing = "waiting for PgBouncer to respond to RELOAD";
-            var complaint = await console.ReloadAsync(budget.Token);
+            var complaint = await console.ReloadAsync(limit.Token);
             IReadOnlyList<PoolerDatabase> databases;
             while (true)
             {
-                databases = await console.ShowDatabasesAsync(budget.Token);
+                databases = await console.ShowDatabasesAsync(limit.Token);
                 var strays = target.StraysAmong(databases);
                 if (strays.Length == 0)
                 {
@@ -170,13 +170,13 @@ internal sealed class PoolerFollower(
                 doing =
                     $"waiting for PgBouncer to show the new address after RELOAD (unchanged: {strays}); check the PgBouncer log for "
                     + "configuration errors, and move any database that must point to another server to a separate PgBouncer";
-                await Task.Delay(options.ConfirmInterval, timeProvider, budget.Token);
+                await Task.Delay(options.ConfirmInterval, timeProvider, limit.Token);
             }
 
             (_failingSince, _logged) = (null, null);
             PoolingLog.Followed(logger, pooler, target.ToString(), wanted.Revision, timeProvider.GetElapsedTime(began));
             doing = "validating the pending redirect of a database move";
-            var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, budget.Token) : null;
+            var objection = wanted.Announced is { } announced ? await ValidateRedirectAsync(announced, databases, limit.Token) : null;
             Change(state => state with
             {
                 Target = target,
@@ -221,7 +221,7 @@ internal sealed class PoolerFollower(
     }
 
     /// <summary>Validates a pending redirect before the cutover depends on it. Returns why it would fail; null if it would work.</summary>
-    private async Task<string?> RehearseAsync(
+    private async Task<string?> ValidateRedirectAsync(
         Redirect announced, IReadOnlyList<PoolerDatabase> databases, CancellationToken cancellationToken)
     {
         // A pooler points to one server, so another application's clients would be sent to a server that lacks their database.

@@ -9,16 +9,16 @@ namespace PgCluster.Engine.Pooling;
 internal sealed class PoolerGroup
 {
     private readonly IClusterPeers _peers;
-    private readonly IReadOnlyDictionary<string, string> _keepers;
+    private readonly IReadOnlyDictionary<string, string> _controllers;
 
-    private PoolerGroup(IClusterPeers peers, IReadOnlyDictionary<string, string> keepers)
+    private PoolerGroup(IClusterPeers peers, IReadOnlyDictionary<string, string> controllers)
     {
         _peers = peers;
-        _keepers = keepers;
+        _controllers = controllers;
     }
 
     /// <summary>Every pooler's name.</summary>
-    public IReadOnlyCollection<string> Names => [.. _keepers.Keys.Order(StringComparer.Ordinal)];
+    public IReadOnlyCollection<string> Names => [.. _controllers.Keys.Order(StringComparer.Ordinal)];
 
     /// <summary>No pooler at all.</summary>
     public static PoolerGroup None(IClusterPeers peers) => new(peers, new Dictionary<string, string>());
@@ -36,7 +36,7 @@ internal sealed class PoolerGroup
 
     /// <summary>The controller of one pooler.</summary>
     public IPoolerAgent Keeper(string pooler) =>
-        _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
+        _peers.Pooler(pooler, _controllers.TryGetValue(pooler, out var controller) ? controller : throw new PgClusterException(
             Reason.PoolerNotFound, $"pooler {pooler} does not exist") { Target = pooler });
 
     /// <summary>
@@ -90,7 +90,7 @@ internal sealed class PoolerGroup
         }
     }
 
-    /// <summary>How many of them were resumed.</summary>
+    /// <summary>Describes how many poolers were resumed, and which are still paused.</summary>
     public static string Describe(int poolers, IReadOnlyCollection<string> others) =>
         $"{poolers - others.Count} poolers{(others.Count > 0 ? $" (still paused by another caller: {string.Join(", ", others)})" : "")}";
 
@@ -101,12 +101,12 @@ internal sealed class PoolerGroup
     public async Task RefuseUnplannedAsync(
         IEnumerable<string> planned, FailoverConfig options, TimeProvider time, CancellationToken cancellationToken)
     {
-        using var budget = new TimeLimit(options.HealthCheckTimeout / 2, time, cancellationToken);
+        using var limit = new TimeLimit(options.HealthCheckTimeout / 2, time, cancellationToken);
         var serving = await WhichAsync([.. Names.Except(planned)], async name =>
         {
             try
             {
-                return await Keeper(name).GetAsync(budget.Token) is { State: PoolerState.Active, Obstacle: null };
+                return await Keeper(name).GetAsync(limit.Token) is { State: PoolerState.Active, Obstacle: null };
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

@@ -7,11 +7,11 @@ namespace PgCluster.Engine.Pooling;
 /// <summary>Probes one pooler and describes it as a <see cref="PoolerInfo"/>, also when it does not respond.</summary>
 /// <param name="identity">The pooler's configured properties.</param>
 /// <param name="console">Its console.</param>
-/// <param name="keeper">The pauses that its controller holds.</param>
+/// <param name="pauses">The pauses that its controller holds.</param>
 /// <param name="timeout">How long the console may take.</param>
 /// <param name="timeProvider">Clock of the timeout.</param>
 internal sealed class PoolerProbe(
-    PoolerIdentity identity, IPoolerConsole console, PauseLeases keeper, TimeSpan timeout, TimeProvider timeProvider)
+    PoolerIdentity identity, IPoolerConsole console, PauseLeases pauses, TimeSpan timeout, TimeProvider timeProvider)
 {
     /// <summary>The remedy for several PgBouncer processes that share one port.</summary>
     public const string OwnSocket = "add a [[poolers]] entry with its own socket_directory for each process";
@@ -22,21 +22,21 @@ internal sealed class PoolerProbe(
     /// <summary>Queries the admin console. Throws only on cancellation.</summary>
     public async Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken)
     {
-        using var budget = new TimeLimit(timeout, timeProvider, cancellationToken);
+        using var limit = new TimeLimit(timeout, timeProvider, cancellationToken);
         try
         {
-            return Describe(_identity, await _console.LookAsync(budget.Token), keeper.Status);
+            return Describe(_identity, await _console.LookAsync(limit.Token), pauses.Status);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return Silent(
                 _identity,
                 $"the admin console did not respond within {timeout.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture)} s",
-                keeper.Status);
+                pauses.Status);
         }
         catch (PgClusterException exception)
         {
-            return Silent(_identity, exception.Message, keeper.Status);
+            return Silent(_identity, exception.Message, pauses.Status);
         }
     }
 

@@ -46,9 +46,9 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     public async Task<string> EndAsync(PoolerTarget? target, CancellationToken cancellationToken)
     {
         // Read etcd once for all poolers, while the last ones are still pausing.
-        var leading = target is null ? null : ReadLeadingAsync();
+        var current = target is null ? null : ReadCurrentPoolersAsync();
         var ends = (await _pauses)
-            .Select(pause => (pause.Pooler, End: leading is null ? GiveUpAsync(pause) : FinishAsync(pause, target!, leading))).ToArray();
+            .Select(pause => (pause.Pooler, End: current is null ? GiveUpAsync(pause) : FinishAsync(pause, target!, current))).ToArray();
         await Task.WhenAll(ends.Select(e => e.End)).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var failed = ends.Where(e => !e.End.IsCompletedSuccessfully)
             .Select(e => $"{e.Pooler}: {e.End.Exception?.InnerException?.Message ?? "not repointed yet"}").ToArray();
@@ -63,33 +63,33 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
 
     private async Task GiveUpAsync(Pause pause)
     {
-        using var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
+        using var limit = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
 
         // Cancel a request in flight first, so that it cannot arrive after the resume. The controller lifts the pause of a cancelled
         // request.
         await pause.CancelAsync();
-        await pause.Keeper.ResumeAsync(_leaseId, budget.Token);
+        await pause.Keeper.ResumeAsync(_leaseId, limit.Token);
     }
 
     /// <summary>The poolers that currently point to this cluster.</summary>
-    private async Task<IReadOnlyCollection<string>> ReadLeadingAsync()
+    private async Task<IReadOnlyCollection<string>> ReadCurrentPoolersAsync()
     {
-        using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
-        return (await contacts.ReadAsync(budget.Token)).Names;
+        using var limit = new CancellationTokenSource(config.Failover.PauseExpiry, time);
+        return (await contacts.ReadAsync(limit.Token)).Names;
     }
 
-    private async Task FinishAsync(Pause pause, PoolerTarget target, Task<IReadOnlyCollection<string>> leading)
+    private async Task FinishAsync(Pause pause, PoolerTarget target, Task<IReadOnlyCollection<string>> current)
     {
         // The clients of a slow pooler wait at most until its pause expires.
-        using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
-        using (var asking = CancellationTokenSource.CreateLinkedTokenSource(budget.Token))
+        using var limit = new CancellationTokenSource(config.Failover.PauseExpiry, time);
+        using (var asking = CancellationTokenSource.CreateLinkedTokenSource(limit.Token))
         {
             // If the pooler confirms the target, do not wait for etcd, which is busy now.
             var confirmed = pause.Keeper.ConfirmTargetAsync(target, asking.Token);
-            await Task.WhenAny(confirmed, leading);
+            await Task.WhenAny(confirmed, current);
             try
             {
-                if (confirmed.IsCompletedSuccessfully || (await leading).Contains(pause.Pooler))
+                if (confirmed.IsCompletedSuccessfully || (await current).Contains(pause.Pooler))
                 {
                     await confirmed;
                 }
@@ -101,18 +101,18 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         }
 
         // Finish the pause permanently: the old leader's agent may be about to request it too, and may die before it can end it.
-        await pause.Keeper.FinishAsync(_leaseId, budget.Token);
+        await pause.Keeper.FinishAsync(_leaseId, limit.Token);
         await pause.CancelAsync();
         _ = Task.Run(() => DropStraysAsync(pause.Keeper, target), CancellationToken.None);
     }
 
     /// <summary>Drops the connections that still wait for the failed primary.</summary>
-    private async Task DropStraysAsync(IPoolerAgent keeper, PoolerTarget target)
+    private async Task DropStraysAsync(IPoolerAgent controller, PoolerTarget target)
     {
-        using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
+        using var limit = new CancellationTokenSource(config.Failover.PauseExpiry, time);
         try
         {
-            await keeper.DropStraysAsync(target, budget.Token);
+            await controller.DropStraysAsync(target, limit.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -122,10 +122,10 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
 
     private async Task<IReadOnlyList<Pause>> PauseAllAsync()
     {
-        using var budget = new CancellationTokenSource(config.Etcd.Timeout, time);
+        using var limit = new CancellationTokenSource(config.Etcd.Timeout, time);
         try
         {
-            var poolers = await contacts.FindAsync(budget.Token);
+            var poolers = await contacts.FindAsync(limit.Token);
             return [.. poolers.Names.Select(name => new Pause(name, poolers.Keeper(name), PauseAsync))];
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -134,8 +134,8 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         }
     }
 
-    private async Task PauseAsync(IPoolerAgent keeper, CancellationToken cancellationToken) =>
-        await keeper.PauseAsync(_leaseId, holder, config.Failover.PauseTimeout, config.Failover.PauseExpiry, cancellationToken);
+    private async Task PauseAsync(IPoolerAgent controller, CancellationToken cancellationToken) =>
+        await controller.PauseAsync(_leaseId, holder, config.Failover.PauseTimeout, config.Failover.PauseExpiry, cancellationToken);
 
 #pragma warning disable CA1001 // A token source without a timer needs no disposal.
     private sealed class Pause
@@ -143,11 +143,11 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     {
         private readonly CancellationTokenSource _left = new();
 
-        public Pause(string pooler, IPoolerAgent keeper, Func<IPoolerAgent, CancellationToken, Task> call)
+        public Pause(string pooler, IPoolerAgent controller, Func<IPoolerAgent, CancellationToken, Task> call)
         {
             Pooler = pooler;
-            Keeper = keeper;
-            Call = call(keeper, _left.Token);
+            Keeper = controller;
+            Call = call(controller, _left.Token);
         }
 
         public string Pooler { get; }

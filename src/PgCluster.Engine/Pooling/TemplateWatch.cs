@@ -18,7 +18,7 @@ internal sealed class TemplateWatch(
     TimeProvider timeProvider, ILogger<TemplateWatch> logger)
 {
     // The settings that PgBouncer supports change only with its version, so they are queried less often.
-    private const int LooksPerQuestion = 10;
+    private const int RoundsPerQuery = 10;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -32,11 +32,11 @@ internal sealed class TemplateWatch(
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         PoolerSetup? running = null;
-        for (var look = 0L; !cancellationToken.IsCancellationRequested; look++)
+        for (var round = 0L; !cancellationToken.IsCancellationRequested; round++)
         {
             try
             {
-                if (running is null || Mistake is not null || look % LooksPerQuestion == 0)
+                if (running is null || Mistake is not null || round % RoundsPerQuery == 0)
                 {
                     running = await AskAsync(cancellationToken);
                 }
@@ -55,10 +55,10 @@ internal sealed class TemplateWatch(
 
     private async Task<PoolerSetup?> AskAsync(CancellationToken cancellationToken)
     {
-        using var budget = new TimeLimit(timeout, timeProvider, cancellationToken);
+        using var limit = new TimeLimit(timeout, timeProvider, cancellationToken);
         try
         {
-            return await console.ShowConfigAsync(budget.Token);
+            return await console.ShowConfigAsync(limit.Token);
         }
         catch (Exception e)
             when (e is PgClusterException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))

@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Agent;
 /// <code>
 /// old primary    1 pause     2 stop the server, release the lease         (or start it in place, and resume)
 /// each standby   3 pause, if the leader is silent      4 hold an election
-/// winner         5 pause     6 take the lease     7 promote, publish      8 resume
+/// winner         5 pause     6 acquire the lease  7 promote, publish      8 resume
 /// the others     replicate from the winner as soon as it has the lease (LeaderWatch)
 /// </code>
 /// No other class changes the <see cref="FailoverState"/>, from which the pause of the poolers follows.
@@ -17,7 +17,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class AutomaticFailover
 {
     // A pooler on a failed host never responds, and the next election must not wait for it.
-    private static readonly TimeSpan GiveUpTimeout = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan AbortResumeTimeout = TimeSpan.FromMilliseconds(250);
 
     private readonly NodeContext _node;
     private readonly NodeStepDown _stepDown;
@@ -188,12 +188,12 @@ internal sealed class AutomaticFailover
                 return;
             }
 
-            // Clients wait, and a grant is a write to etcd: it runs during the vote.
+            // Clients are waiting and a lease grant is an etcd write, so request it during the vote.
             var report = new FailoverReport(_node, ballot);
             await using var lease = _node.Lease.AskEarly(cancellationToken);
             if (await _election.WinsAsync(ballot, report.Began, cancellationToken))
             {
-                await TakeOverAsync(ballot, lease, report, cancellationToken);
+                await PromoteWinnerAsync(ballot, lease, report, cancellationToken);
             }
         }
         catch (PgClusterException e)
@@ -215,7 +215,8 @@ internal sealed class AutomaticFailover
     }
 
     /// <summary>Steps 5 to 8.</summary>
-    private async Task TakeOverAsync(ElectionBallot ballot, EarlyLease lease, FailoverReport report, CancellationToken cancellationToken)
+    private async Task PromoteWinnerAsync(
+        ElectionBallot ballot, EarlyLease lease, FailoverReport report, CancellationToken cancellationToken)
     {
         var lost = ballot.LastLeader!;
         var decided = new OperationDecision(report.Id, DecisionState.Promoted, lost.Node, _node.Self.Name);
@@ -240,7 +241,8 @@ internal sealed class AutomaticFailover
             if (promotion is null)
             {
                 Task resume = _pause.Apply(s => s.PromotionFailed());
-                await resume.WaitAsync(GiveUpTimeout, _node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await resume.WaitAsync(AbortResumeTimeout, _node.Time, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
 

@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class ElectionBallot(ClusterState state)
 {
     // A slow node must not delay a failover that does not need its vote.
-    private static readonly TimeSpan GraceForTheRest = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan LateVoteGrace = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The etcd state. An election may be held only if there is no leader, or the leader has been silent for too long.</summary>
     public ClusterState State => state;
@@ -68,16 +68,16 @@ internal sealed class ElectionBallot(ClusterState state)
         TimeProvider time,
         CancellationToken cancellationToken)
     {
-        var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
+        var limit = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         var asked = config.Nodes.Select(n => (Node: n,
             Answer: n.Name == lost
                 ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "is the current leader"))
-                : AskAsync(n, ask, budget.Token)))
+                : AskAsync(n, ask, limit.Token)))
             .ToArray();
 
         // Votes that are still pending after the verdict keep their timeout, because each holds its agent's gate.
         _ = Task.WhenAll(asked.Select(a => a.Answer))
-            .ContinueWith(_ => budget.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+            .ContinueWith(_ => limit.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
 
         // Do not wait for the lost leader or for a node that the observers report as unhealthy. The exception is a last leader that may
         // still be running, because only that node may be elected.
@@ -85,10 +85,10 @@ internal sealed class ElectionBallot(ClusterState state)
             .Where(a => RecordsAreOutdated || a.Node.Name == Holder
                 || (a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false))
             .Select(a => a.Answer));
-        var first = await Task.WhenAny(needed, EnoughAsync());
+        var first = await Task.WhenAny(needed, UntilDecidedAsync());
         if (first != needed)
         {
-            await Task.WhenAny(needed, Task.Delay(GraceForTheRest, time, cancellationToken));
+            await Task.WhenAny(needed, Task.Delay(LateVoteGrace, time, cancellationToken));
         }
 
         cancellationToken.ThrowIfCancellationRequested();
@@ -106,7 +106,7 @@ internal sealed class ElectionBallot(ClusterState state)
                 : (null, "has not voted yet"),
             isHealthy);
 
-        async Task EnoughAsync()
+        async Task UntilDecidedAsync()
         {
             var left = asked.Select(a => (Task)a.Answer).ToList();
             while (left.Count > 0 && DecideNow() is not { Winner: not null, Vouched: true, Source: null })
@@ -120,13 +120,13 @@ internal sealed class ElectionBallot(ClusterState state)
         ClusterConfig config, Func<NodeConfig, (NodeReport? Report, string Silence)> answerOf, Func<string, bool?> isHealthy)
     {
         return ElectionRule.Decide(new ElectionSituation(
-            [.. config.Nodes.Select(Voter)], LastLeader, state.Synchronous, config.Failover.DataLossLimit)
+            [.. config.Nodes.Select(Participant)], LastLeader, state.Synchronous, config.Failover.DataLossLimit)
         {
             Mode = config.Synchronous.Mode,
             RecordsAreOutdated = RecordsAreOutdated || config.Nodes.Any(n => answerOf(n).Report?.RecordsAreOutdated == true),
         });
 
-        ElectionNode Voter(NodeConfig node)
+        ElectionNode Participant(NodeConfig node)
         {
             var (report, silence) = answerOf(node);
             var barred = node.NoFailover ? "is marked no_failover"

@@ -68,8 +68,8 @@ internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig co
 
         async Task<string> ResumeAsync()
         {
-            using var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
-            return await pause.EndAsync(target, budget.Token);
+            using var limit = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
+            return await pause.EndAsync(target, limit.Token);
         }
     }
 }

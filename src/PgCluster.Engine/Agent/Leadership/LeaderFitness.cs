@@ -9,14 +9,14 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class LeaderFitness(NodeContext node)
 {
-    private const int MostDoublings = 10;
+    private const int MaxDoublings = 10;
 
     private long? _servingSince;
     private long? _silentSince;
-    private WalPosition? _standbysHave;
+    private WalPosition? _standbyPosition;
 
     // How often this node has stepped aside since it was last a healthy primary or a standby of another leader.
-    private int _inVain;
+    private int _stepAsides;
 
     /// <summary>
     /// Evaluates a round's probe. Returns why another node should become the leader; null if this node is not the leader or should remain
@@ -29,12 +29,12 @@ internal sealed class LeaderFitness(NodeContext node)
         var deadline = node.Lease.IsHeld ? StepAsideRule.Deadline(server, node.Config) : null;
         _servingSince = serves ? _servingSince ?? node.Time.GetTimestamp() : null;
         _silentSince = deadline is not null ? _silentSince ?? node.Time.GetTimestamp() : null;
-        _inVain = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _inVain;
-        var isUnreachable = _servingSince is { } serving && _inVain == 0
+        _stepAsides = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _stepAsides;
+        var isUnreachable = _servingSince is { } serving && _stepAsides == 0
             && StepAsideRule.IsUnreachable(healthy, node.Time.GetElapsedTime(serving), node.Config.Health);
         if ((deadline is null && !isUnreachable) || node.Config.Failover.Mode == FailoverMode.Manual || state.IsSuspended)
         {
-            _standbysHave = null;
+            _standbyPosition = null;
             return null;
         }
 
@@ -47,20 +47,20 @@ internal sealed class LeaderFitness(NodeContext node)
     }
 
     /// <summary>Doubles the next deadline, so that a long recovery can still finish if no standby is elected.</summary>
-    public void SteppedAside() => _inVain++;
+    public void SteppedAside() => _stepAsides++;
 
     private string? Overdue(PostgresStatus server, TimeSpan deadline, NodeReport[] others)
     {
         // A server whose WAL still reaches the standbys is busy, not hung.
-        var standbysHave = others.Where(r => r.Postgres.Role == NodeRole.Standby).Select(r => WalPosition.Of(r.Postgres))
+        var standbyPosition = others.Where(r => r.Postgres.Role == NodeRole.Standby).Select(r => WalPosition.Of(r.Postgres))
             .Max(WalPosition.Order);
-        if (_standbysHave is not null && standbysHave?.IsAheadOf(_standbysHave) == true)
+        if (_standbyPosition is not null && standbyPosition?.IsAheadOf(_standbyPosition) == true)
         {
             _silentSince = node.Time.GetTimestamp();
         }
 
-        _standbysHave = standbysHave;
-        deadline *= 1 << Math.Min(_inVain, MostDoublings);
+        _standbyPosition = standbyPosition;
+        deadline *= 1 << Math.Min(_stepAsides, MaxDoublings);
         return node.Time.GetElapsedTime(_silentSince!.Value) > deadline
             ? $"PostgreSQL has been unable to serve clients for {DurationText.Format(deadline)}: {server.Evidence}"
             : null;

@@ -13,7 +13,7 @@ internal sealed partial class LeaderLease(
     string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     // The limit of heartbeats in flight. A heartbeat that etcd has not acknowledged must not delay the next one.
-    private const int MostHeartbeats = 4;
+    private const int MaxHeartbeatsInFlight = 4;
 
     private readonly string _node = node;
     private Hold? _hold;
@@ -22,10 +22,10 @@ internal sealed partial class LeaderLease(
     /// <remarks>
     /// This reads the clock instead of waiting for the renewal loop, so a process that was frozen cannot act on an expired lease.
     /// </remarks>
-    public bool IsHeld => _hold is { Token.IsCancellationRequested: false } hold && IsInTime(hold);
+    public bool IsHeld => _hold is { Token.IsCancellationRequested: false } hold && IsUnexpired(hold);
 
     /// <summary>Cancelled as soon as this node must stop acting as the leader. Already cancelled if it is not the leader.</summary>
-    public CancellationToken Token => _hold is { } hold && IsInTime(hold) ? hold.Token : new CancellationToken(canceled: true);
+    public CancellationToken Token => _hold is { } hold && IsUnexpired(hold) ? hold.Token : new CancellationToken(canceled: true);
 
     /// <summary>The current term; null if this node is not the leader.</summary>
     public string? Term => _hold?.Record.Term;
@@ -100,7 +100,7 @@ internal sealed partial class LeaderLease(
                 [StoreCondition.Unchanged(StoreKeys.Leader, current), .. conditions],
                 [
                     new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
-                    new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()),
+                    new StoreOperation.Put(StoreKeys.LastLeader, hold.Progress.ToJson()),
                     new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold)),
                     .. operations,
                 ],
@@ -117,7 +117,7 @@ internal sealed partial class LeaderLease(
                 }
 
                 hold.WrittenAt = commit.Revision;
-                hold.Keeper = Task.Run(() => KeepAsync(hold), CancellationToken.None);
+                hold.RenewalLoop = Task.Run(() => RenewAsync(hold), CancellationToken.None);
                 _hold = hold;
                 LogTaken(_node, begins.Timeline, commit.Revision);
                 return true;
@@ -184,10 +184,10 @@ internal sealed partial class LeaderLease(
             guard.Arm(timing.KillAfter - time.GetElapsedTime(hold.Lease.RenewedAt));
         }
 
-        hold.Said = progress(hold.Said) with { Unguarded = !Enforced };
+        hold.Progress = progress(hold.Progress) with { Unguarded = !Enforced };
         var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
-            [new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()), .. operations],
+            [new StoreOperation.Put(StoreKeys.LastLeader, hold.Progress.ToJson()), .. operations],
             cancellationToken);
 
         // Disarm only after etcd has recorded that the expiry of the lease no longer proves that the server is down. The lock keeps the
@@ -195,7 +195,7 @@ internal sealed partial class LeaderLease(
         lock (hold.Arming)
         {
             var wasGuarded = hold.IsGuarded;
-            hold.IsGuarded = commit.Succeeded ? !hold.Said.Unguarded : wasGuarded || Enforced;
+            hold.IsGuarded = commit.Succeeded ? !hold.Progress.Unguarded : wasGuarded || Enforced;
             if (wasGuarded && !hold.IsGuarded)
             {
                 guard.Disarm();
@@ -223,7 +223,7 @@ internal sealed partial class LeaderLease(
                     [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
                     [
                         new StoreOperation.Delete(StoreKeys.Leader),
-                        new StoreOperation.Put(StoreKeys.LastLeader, (hold.Said with { Left = why }).ToJson())
+                        new StoreOperation.Put(StoreKeys.LastLeader, (hold.Progress with { Left = why }).ToJson())
                     ],
                     cancellationToken);
                 LogReleased(_node, why);
@@ -285,14 +285,14 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    private bool IsInTime(Hold hold) => time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
+    private bool IsUnexpired(Hold hold) => time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
 
     private string HeartbeatOf(Hold hold) => new LeaderHeartbeat(hold.Record.Term, timing.TimeToLive.TotalSeconds).ToJson();
 
     private TimeSpan LimitOf(Hold hold) => hold.IsGuarded ? timing.StopAfter : timing.TimeToLive;
 
     /// <summary>The renewal loop: sends heartbeats, extends the watchdog's deadline, and reports in time when the lease is lost.</summary>
-    private async Task KeepAsync(Hold hold)
+    private async Task RenewAsync(Hold hold)
     {
         var armedFor = 0L;
         var ensuring = Task.CompletedTask;
@@ -314,7 +314,7 @@ internal sealed partial class LeaderLease(
                 }
 
                 var obstacle = hold.IsGuarded ? ensuring.Exception?.InnerException : null;
-                if (((isLost || (hold.IsReplaced && !hold.Yields)) && provenAt != hold.VouchedAt) || left <= TimeSpan.Zero
+                if (((isLost || (hold.IsReplaced && !hold.Yields)) && provenAt != hold.ConfirmedAt) || left <= TimeSpan.Zero
                     || obstacle is not null)
                 {
                     if (obstacle is null)
@@ -345,7 +345,8 @@ internal sealed partial class LeaderLease(
                 }
 
                 heartbeats.RemoveAll(b => b.IsCompleted);
-                if (!hold.IsReplaced && heartbeats.Count < MostHeartbeats && time.GetElapsedTime(heartbeatAt) >= timing.HeartbeatInterval)
+                if (!hold.IsReplaced && heartbeats.Count < MaxHeartbeatsInFlight
+                    && time.GetElapsedTime(heartbeatAt) >= timing.HeartbeatInterval)
                 {
                     heartbeatAt = time.GetTimestamp();
                     heartbeats.Add(SendHeartbeatAsync(hold, heartbeatAt));
@@ -408,15 +409,15 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    private async Task AskAsync(Hold hold, TimeSpan budget)
+    private async Task AskAsync(Hold hold, TimeSpan timeout)
     {
         var askedAt = time.GetTimestamp();
-        using var end = new TimeLimit(budget, time, hold.Token);
+        using var end = new TimeLimit(timeout, time, hold.Token);
         try
         {
             if (await AskOthers!(hold.Record, hold.IsStoreFull, end.Token))
             {
-                hold.VouchedAt = askedAt;
+                hold.ConfirmedAt = askedAt;
                 LogVouched(_node, time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);
             }
         }
@@ -449,7 +450,7 @@ internal sealed partial class LeaderLease(
 #pragma warning restore CA1001
     {
         private readonly CancellationTokenSource _ended = new();
-        private readonly Lock _beating = new();
+        private readonly Lock _heartbeatSync = new();
         private long _heartbeatAt = lease.RenewedAt;
         private volatile bool _isStoreFull;
         private volatile bool _isReplaced;
@@ -461,7 +462,7 @@ internal sealed partial class LeaderLease(
 
         public LeaderRecord Record { get; set; } = record;
 
-        public LastLeader Said { get; set; } = begins with { Term = record.Term, Unguarded = unguarded };
+        public LastLeader Progress { get; set; } = begins with { Term = record.Term, Unguarded = unguarded };
 
         /// <summary>True if the server will be stopped in time when the lease is not renewed.</summary>
         public bool IsGuarded { get; set; } = !unguarded;
@@ -475,7 +476,7 @@ internal sealed partial class LeaderLease(
         public long WrittenAt { get; set; }
 
         /// <summary>The timestamp from which the latest failsafe promise counts; long.MinValue if there was none.</summary>
-        public long VouchedAt { get; set; } = long.MinValue;
+        public long ConfirmedAt { get; set; } = long.MinValue;
 
         /// <summary>
         /// When the latest heartbeat that etcd accepted was sent. The acquisition is the first heartbeat; it counts from the grant of the
@@ -511,14 +512,14 @@ internal sealed partial class LeaderLease(
         /// For one lease length after this timestamp, no other node can be the leader. It is the older of the last renewal and the last
         /// heartbeat, because etcd counts from renewals and the other nodes count from heartbeats.
         /// </summary>
-        public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, HeartbeatAt), VouchedAt);
+        public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, HeartbeatAt), ConfirmedAt);
 
-        public Task Keeper { get; set; } = Task.CompletedTask;
+        public Task RenewalLoop { get; set; } = Task.CompletedTask;
 
         /// <summary>Records an accepted heartbeat. Responses may arrive in any order.</summary>
         public void HeartbeatWritten(long sentAt)
         {
-            lock (_beating)
+            lock (_heartbeatSync)
             {
                 Volatile.Write(ref _heartbeatAt, Math.Max(_heartbeatAt, sentAt));
             }
@@ -529,7 +530,7 @@ internal sealed partial class LeaderLease(
         public async Task EndAsync()
         {
             await _ended.CancelAsync();
-            await Keeper.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await RenewalLoop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

@@ -60,7 +60,7 @@ internal sealed class LeaderSilence(TimeProvider time)
     private TimeSpan? Until(LeaderRecord leader, LastLeader? last, StoreEntry? heartbeat, Func<LeaderTiming, TimeSpan> length)
     {
         // If the leader's watchdog is disarmed, nothing stops its server, so its silence proves nothing.
-        if (heartbeat is null || LeaderHeartbeat.FromJson(heartbeat.Value) is not { } said || said.Term != leader.Term
+        if (heartbeat is null || LeaderHeartbeat.FromJson(heartbeat.Value) is not { } beat || beat.Term != leader.Term
             || last is not { Unguarded: false } || last.Term != leader.Term)
         {
             return null;
@@ -71,7 +71,7 @@ internal sealed class LeaderSilence(TimeProvider time)
         {
             // If a newer heartbeat than this one has been seen, the leader is alive.
             var since = heartbeat.ModRevision == _revision ? time.GetElapsedTime(_seenAt) : TimeSpan.Zero;
-            var left = length(new LeaderTiming(TimeSpan.FromSeconds(said.TtlSeconds))) - since;
+            var left = length(new LeaderTiming(TimeSpan.FromSeconds(beat.TtlSeconds))) - since;
             return left > TimeSpan.Zero ? left : TimeSpan.Zero;
         }
     }

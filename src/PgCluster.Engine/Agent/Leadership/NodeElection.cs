@@ -8,10 +8,10 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
 {
     // The winner needs time to acquire the lease, and repeated vote requests would only delay it.
-    private static readonly TimeSpan BetweenElections = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan ElectionInterval = TimeSpan.FromMilliseconds(500);
 
     // The lost term for which the history already records that no standby can be promoted.
-    private string? _reportedAbout;
+    private string? _reportedTerm;
 
     /// <summary>The term of the silent leader whose key still existed at this node's last vote.</summary>
     public string? VotedAgainst { get; private set; }
@@ -46,7 +46,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
                 await ReportNoWinnerAsync(ballot.LastLeader!, verdict, began, cancellationToken);
             }
 
-            await Task.Delay(BetweenElections, node.Time, cancellationToken);
+            await Task.Delay(ElectionInterval, node.Time, cancellationToken);
             return false;
         }
 
@@ -132,7 +132,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     public async Task ReportIfNoStandbyAsync(ClusterState state, CancellationToken cancellationToken)
     {
         var began = node.History.Now;
-        if (state.LastLeader is { } lost && _reportedAbout != lost.Term
+        if (state.LastLeader is { } lost && _reportedTerm != lost.Term
             && await node.Store.GetReportsAsync(cancellationToken) is var reports && !reports.Any(r => CommitQuorum.IsStandby(r.Postgres)))
         {
             var verdict = new ElectionBallot(state).Rehearse(node.Config, reports, node.IsHealthy);
@@ -153,12 +153,12 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     private async Task ReportNoWinnerAsync(
         LastLeader lost, ElectionVerdict verdict, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)
     {
-        if (_reportedAbout != lost.Term && node.OthersHadTheirChance)
+        if (_reportedTerm != lost.Term && node.OthersHadTheirChance)
         {
             var why = $"{lost.DescribeLoss()}; no standby can be promoted automatically: {verdict.Evidence}";
             var report = node.History.Describe("election", why, lost.Node, verdict, began);
             await OperationHistory.AddOnceAsync(node.Store, report, lost.Term, cancellationToken);
-            _reportedAbout = lost.Term;
+            _reportedTerm = lost.Term;
         }
     }
 }

@@ -130,20 +130,20 @@ internal sealed class NodeLeader(
             .. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(),
             .. Identify(node.Cluster, status)
         ];
-        if (!await node.Lease.SayAsync(said => Progress(said, status), operations, cancellationToken)
+        if (!await node.Lease.SayAsync(recorded => Progress(recorded, status), operations, cancellationToken)
             || await synchronous.EnforceAsync(step, cancellationToken))
         {
             node.Wake();
         }
     }
 
-    private LastLeader Progress(LastLeader said, PostgresStatus status) => said with
+    private LastLeader Progress(LastLeader recorded, PostgresStatus status) => recorded with
     {
         Timeline = status.Timeline,
         Lsn = status.Lsn,
         Flushed = status.FlushLsn,
         Replicated = CommitQuorum.Replicated(node.Self.Name, status, [.. node.Config.Nodes.Select(n => n.Name)])
-            ?? (said.Timeline == status.Timeline ? said.Replicated : null),
+            ?? (recorded.Timeline == status.Timeline ? recorded.Replicated : null),
         DurabilityGaps = status.DurabilityGaps is { Count: > 0 } gaps ? gaps : null,
     };
 

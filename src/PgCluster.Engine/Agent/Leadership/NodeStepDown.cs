@@ -49,12 +49,12 @@ internal sealed class NodeStepDown(NodeContext node)
         NodeLog.SteppingDown(node.Logger, why);
         node.Intend(i => i.Stop());
         var (began, how) = (node.History.Now, "stopped");
-        using var budget = new CancellationTokenSource(StopBudget, node.Time);
+        using var limit = new CancellationTokenSource(StopBudget, node.Time);
         try
         {
             // Wait for the cancelled job. Otherwise a start job could launch its postmaster after the stop.
-            await jobEnded.WaitAsync(budget.Token);
-            await node.Server.Process.StopAsync(ShutdownMode.Fast, budget.Token);
+            await jobEnded.WaitAsync(limit.Token);
+            await node.Server.Process.StopAsync(ShutdownMode.Fast, limit.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -86,10 +86,10 @@ internal sealed class NodeStepDown(NodeContext node)
     /// </summary>
     private async Task KillAsync()
     {
-        using var budget = new CancellationTokenSource(StopBudget, node.Time);
+        using var limit = new CancellationTokenSource(StopBudget, node.Time);
         try
         {
-            await node.Server.Process.KillAsync(budget.Token);
+            await node.Server.Process.KillAsync(limit.Token);
         }
         catch (OperationCanceledException)
         {

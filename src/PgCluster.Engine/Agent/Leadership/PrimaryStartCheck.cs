@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directory)
 {
-    private static readonly TimeSpan BetweenQuestions = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     private string? _logged;
 
@@ -66,7 +66,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
                 // Its agent may be starting.
             }
 
-            await Task.Delay(BetweenQuestions, node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(PollInterval, node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return report;

@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class WalFetch(NodeContext node)
 {
-    private static readonly TimeSpan BetweenProbes = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Returns when this server has the WAL of <paramref name="source"/>, or a leader has been elected meanwhile.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.StepTimeout"/>: the WAL stopped arriving.</exception>
@@ -41,7 +41,7 @@ internal sealed class WalFetch(NodeContext node)
                         + $"check the PostgreSQL log on {node.Self.Name}");
             }
 
-            await Task.Delay(BetweenProbes, node.Time, cancellationToken);
+            await Task.Delay(ProbeInterval, node.Time, cancellationToken);
             var now = WalPosition.Of(await node.ProbeAsync(cancellationToken));
             (reached, movedAt) = now.IsAheadOf(reached) ? (now, node.Time.GetTimestamp()) : (reached, movedAt);
         }

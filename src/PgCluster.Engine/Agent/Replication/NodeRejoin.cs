@@ -7,19 +7,19 @@ namespace PgCluster.Engine.Agent;
 /// <summary>Rejoins a node's server as a standby of the leader.</summary>
 internal sealed class NodeRejoin(NodeContext node)
 {
-    private const int MostFollowsInVain = 3;
-    private static readonly TimeSpan BetweenCopies = TimeSpan.FromHours(1);
+    private const int MaxFailedRepoints = 3;
+    private static readonly TimeSpan BaseBackupRetryInterval = TimeSpan.FromHours(1);
 
     private readonly RejoinPause _pause = new(node.Time);
 
     // When a readable standby was last stopped for a base backup that then failed; 0 for never.
-    private long _copyFailedAt;
+    private long _baseBackupFailedAt;
 
     // The latest term in which this server streamed from the leader.
     private string? _streamedIn;
 
     // How often the standby was repointed to the leader without a known obstacle since it last streamed.
-    private int _followsInVain;
+    private int _failedRepoints;
 
     // False while a base backup, including one by a previous agent, may have left a directory next to the data directory.
     private bool _isCleanedUp;
@@ -32,7 +32,7 @@ internal sealed class NodeRejoin(NodeContext node)
         if (streams)
         {
             // Remember the term: any timeline that this server starts later in this term was never the cluster's.
-            (_streamedIn, _followsInVain) = (situation.Leader!.Term, 0);
+            (_streamedIn, _failedRepoints) = (situation.Leader!.Term, 0);
 
             // A cancelled job may have started it.
             node.Intend(i => i.Started());
@@ -68,21 +68,22 @@ internal sealed class NodeRejoin(NodeContext node)
         node.StrandedSince = 0;
         if (plan.Method == RejoinMethod.Impossible)
         {
-            AskForRepair(plan, situation.Leader, began);
+            ReportRepairNeeded(plan, situation.Leader, began);
             return;
         }
 
         // Positions can be misleading: after losing WAL on its disk, the leader may have written different WAL at the same positions.
-        if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.NotStreaming && ++_followsInVain == MostFollowsInVain)
+        if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.NotStreaming
+            && ++_failedRepoints == MaxFailedRepoints)
         {
             const string Why = "it is not streaming, although its WAL is not ahead of the primary's; check its PostgreSQL log, "
                 + "and run Repair-PgClusterNode -Method Clone if the log reports an invalid WAL record";
-            AskForRepair(new(RejoinMethod.Impossible, Why), situation.Leader, began);
+            ReportRepairNeeded(new(RejoinMethod.Impossible, Why), situation.Leader, began);
         }
 
         // This standby still serves reads. If its base backup fails (a full disk, for example), do not stop it again and again.
         var serves = plan.Method == RejoinMethod.Clone && situation.Server.State == NodeState.NotStreaming;
-        if (serves && _copyFailedAt != 0 && node.Time.GetElapsedTime(_copyFailedAt) < BetweenCopies)
+        if (serves && _baseBackupFailedAt != 0 && node.Time.GetElapsedTime(_baseBackupFailedAt) < BaseBackupRetryInterval)
         {
             return;
         }
@@ -92,7 +93,7 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             try
             {
-                var outcome = await BringBackAsync(job, plan, leader, rules.BaseBackup, hasData, token);
+                var outcome = await RejoinAsync(job, plan, leader, rules.BaseBackup, hasData, token);
 
                 // A standby that simply resumes streaming needs no history entry.
                 if (outcome.Method != RejoinMethod.Follow || situation.Server.Role == NodeRole.Primary)
@@ -102,7 +103,7 @@ internal sealed class NodeRejoin(NodeContext node)
             }
             catch (PgClusterException e) when (e.Reason != Reason.PlanStale)
             {
-                _copyFailedAt = serves ? node.Time.GetTimestamp() : _copyFailedAt;
+                _baseBackupFailedAt = serves ? node.Time.GetTimestamp() : _baseBackupFailedAt;
                 node.LastFailure = NodeContext.InOneLine(e.Message);
                 NodeLog.RejoinFailed(
                     node.Logger, leader.Name, plan.Method, _pause.Fail(term, plan.Method != RejoinMethod.Follow).TotalSeconds);
@@ -154,7 +155,7 @@ internal sealed class NodeRejoin(NodeContext node)
         RejoinOutcome? outcome = null;
         var running = node.Jobs.Start(
             KindOf(plan), upstream.Name,
-            async (job, token) => outcome = await BringBackAsync(job, plan, upstream, order.MayClone, situation.Node.HasData, token),
+            async (job, token) => outcome = await RejoinAsync(job, plan, upstream, order.MayClone, situation.Node.HasData, token),
             cancellationToken);
         return UntilEndedAsync();
 
@@ -172,7 +173,7 @@ internal sealed class NodeRejoin(NodeContext node)
         _ => JobKinds.Start,
     };
 
-    private async Task<RejoinOutcome> BringBackAsync(
+    private async Task<RejoinOutcome> RejoinAsync(
         RunningJob job, RejoinPlan plan, UpstreamAddress leader, bool mayClone, bool hasData, CancellationToken cancellationToken)
     {
         NodeLog.Rejoining(node.Logger, leader.Name, plan.Method, plan.Why);
@@ -186,7 +187,7 @@ internal sealed class NodeRejoin(NodeContext node)
             await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
         }
 
-        var outcome = await ComeBackAsync(job, plan, leader, mayClone, cancellationToken);
+        var outcome = await ApplyPlanAsync(job, plan, leader, mayClone, cancellationToken);
         _pause.End();
         node.LastFailure = null;
         node.HasRewrittenWal = false;
@@ -195,7 +196,7 @@ internal sealed class NodeRejoin(NodeContext node)
         return outcome;
     }
 
-    private async Task<RejoinOutcome> ComeBackAsync(
+    private async Task<RejoinOutcome> ApplyPlanAsync(
         RunningJob job, RejoinPlan plan, UpstreamAddress leader, bool mayClone, CancellationToken cancellationToken)
     {
         if (plan.Method == RejoinMethod.Rewind)
@@ -226,7 +227,7 @@ internal sealed class NodeRejoin(NodeContext node)
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 
-    private void AskForRepair(RejoinPlan plan, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
+    private void ReportRepairNeeded(RejoinPlan plan, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
     {
         NodeLog.NeedsRepair(node.Logger, leader.Node, plan.Why);
         node.LastFailure = $"cannot replicate from {leader.Node}: {plan.Why}";

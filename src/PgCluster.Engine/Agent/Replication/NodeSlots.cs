@@ -11,13 +11,13 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeSlots
 {
     // A standby's slots are needed only after its promotion. Between two advances they retain only a few extra segments.
-    private static readonly TimeSpan BetweenAdvances = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan AdvanceInterval = TimeSpan.FromSeconds(10);
 
     // Enabling failover for a slot disconnects its consumer, so a persistent failure must not be retried often.
-    private static readonly TimeSpan BetweenMarks = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MarkRetryInterval = TimeSpan.FromMinutes(5);
 
     private readonly NodeContext _node;
-    private readonly HashSet<string> _givenUp = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _abandoned = new(StringComparer.Ordinal);
     private readonly Dictionary<string, long> _marked = new(StringComparer.Ordinal);
     private Dictionary<string, long> _idleSince = [];
     private Task _marking = Task.CompletedTask;
@@ -32,14 +32,14 @@ internal sealed class NodeSlots
     public async Task ReconcileAsync(
         PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
-        var kept = SlotRule.Kept(_node.Config, _node.Self.Name, server, _givenUp);
+        var kept = SlotRule.Kept(_node.Config, _node.Self.Name, server, _abandoned);
         foreach (var node in _node.Config.Nodes.Where(n => n.Name != _node.Self.Name && _node.Config.Rejoin.Slots))
         {
             if (kept.Contains(node.Name))
             {
-                _givenUp.Remove(node.Name);
+                _abandoned.Remove(node.Name);
             }
-            else if (_givenUp.Add(node.Name))
+            else if (_abandoned.Add(node.Name))
             {
                 NodeLog.SlotGivenUp(_node.Logger, node.Name, _node.Config.Rejoin.SlotWalLimit);
             }
@@ -48,7 +48,7 @@ internal sealed class NodeSlots
         var now = _node.Time.GetTimestamp();
         _idleSince = server.Slots.Where(s => !s.Active)
             .ToDictionary(s => s.Name, s => _idleSince.GetValueOrDefault(s.Name, now), StringComparer.Ordinal);
-        var mayAdvance = _advancedAt == 0 || _node.Time.GetElapsedTime(_advancedAt) > BetweenAdvances;
+        var mayAdvance = _advancedAt == 0 || _node.Time.GetElapsedTime(_advancedAt) > AdvanceInterval;
         _advancedAt = mayAdvance ? now : _advancedAt;
         await RunAsync(Tasks(server, leaderSlots, kept, mayAdvance, cancellationToken));
     }
@@ -159,7 +159,7 @@ internal sealed class NodeSlots
 
         if (leaderSlots is null && _marking.IsCompleted
             && LogicalSlots.Unmarked(_node.Config, server)
-                .FirstOrDefault(s => !_marked.TryGetValue(s, out var at) || _node.Time.GetElapsedTime(at) > BetweenMarks) is { } slot)
+                .FirstOrDefault(s => !_marked.TryGetValue(s, out var at) || _node.Time.GetElapsedTime(at) > MarkRetryInterval) is { } slot)
         {
             _marked[slot] = _node.Time.GetTimestamp();
             _marking = MarkAsync(slot, cancellationToken);

@@ -22,12 +22,12 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     private readonly NodeContext _node = node;
     private readonly IRoleHook? _hook = hook;
     private readonly ILogger _logger = node.Logger;
-    private readonly SemaphoreSlim _one = new(1, 1);
+    private readonly SemaphoreSlim _roundLock = new(1, 1);
     private readonly Dictionary<string, Liveness> _online = new(StringComparer.Ordinal);
     private string? _term;
     private RoleRounds _rounds = RoleRounds.None;
     private IReadOnlyList<string> _warned = [];
-    private Task _hooked = Task.CompletedTask;
+    private Task _hookRun = Task.CompletedTask;
     private RolePlan? _last;
     private CancellationToken _end;
 
@@ -47,7 +47,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         }
         finally
         {
-            await _hooked.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _hookRun.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -57,7 +57,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         {
             try
             {
-                await LookAsync(cancellationToken);
+                await ReconcileAsync(cancellationToken);
             }
             catch (PgClusterException e)
             {
@@ -82,7 +82,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                 Reason.InvalidConfiguration,
                 "replication roles are not managed while synchronous.mode is manual; "
                 + "set synchronous.mode to availability, protection or performance");
-        await _one.WaitAsync(cancellationToken);
+        await _roundLock.WaitAsync(cancellationToken);
         try
         {
             var status = Leading
@@ -96,28 +96,28 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             var plan = await AdjustAsync(status, members, request, asked, cancellationToken);
             if (!asked.PlanOnly)
             {
-                Tell(plan);
+                StartHook(plan);
             }
 
             return plan;
         }
         finally
         {
-            _one.Release();
+            _roundLock.Release();
         }
     }
 
-    public void Dispose() => _one.Dispose();
+    public void Dispose() => _roundLock.Dispose();
 
     /// <summary>Observes the members, and adjusts their roles if a round is due.</summary>
-    private async Task LookAsync(CancellationToken cancellationToken)
+    private async Task ReconcileAsync(CancellationToken cancellationToken)
     {
         if (RoleTargets.Of(_node.Config, RoleRounds.MostSteps) is not { } request)
         {
             return;
         }
 
-        await _one.WaitAsync(cancellationToken);
+        await _roundLock.WaitAsync(cancellationToken);
         try
         {
             if (Leading is not { } status)
@@ -136,7 +136,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             var plan = await AdjustAsync(
                 status, members, request, new RoleAdjustmentRequest { Actor = $"agent of {_node.Self.Name}" }, cancellationToken);
             _rounds = RoleRounds.After(members, Now);
-            Tell(plan);
+            StartHook(plan);
             if (!plan.Warnings.SequenceEqual(_warned))
             {
                 _warned = plan.Warnings;
@@ -148,7 +148,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         }
         finally
         {
-            _one.Release();
+            _roundLock.Release();
         }
     }
 
@@ -262,13 +262,13 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     /// Runs the hook in the background, so that it cannot delay the next round. If several rounds finish while it runs, it is called only
     /// for the last.
     /// </summary>
-    private void Tell(RolePlan plan)
+    private void StartHook(RolePlan plan)
     {
         if (_hook is { } hook)
         {
-            var before = _hooked;
+            var before = _hookRun;
             Volatile.Write(ref _last, plan);
-            _hooked = Task.Run(() => AfterAsync(hook, before), CancellationToken.None);
+            _hookRun = Task.Run(() => AfterAsync(hook, before), CancellationToken.None);
         }
 
         async Task AfterAsync(IRoleHook hook, Task before)
@@ -367,13 +367,13 @@ internal sealed record RoleRounds(TimeSpan? LastAt, IReadOnlyList<RoleMember> Se
     /// <param name="now">The caller's monotonic clock.</param>
     /// <param name="interval">Time between two rounds.</param>
     public bool IsDue(IReadOnlyList<RoleMember> members, TimeSpan now, TimeSpan interval) =>
-        LastAt is not { } last || now - last >= interval || !Seen.SequenceEqual(members.Select(Bare));
+        LastAt is not { } last || now - last >= interval || !Seen.SequenceEqual(members.Select(WithoutRole));
 
     /// <summary>After a round.</summary>
     /// <param name="members">The members it saw.</param>
     /// <param name="now">The caller's monotonic clock.</param>
-    public static RoleRounds After(IReadOnlyList<RoleMember> members, TimeSpan now) => new(now, [.. members.Select(Bare)]);
+    public static RoleRounds After(IReadOnlyList<RoleMember> members, TimeSpan now) => new(now, [.. members.Select(WithoutRole)]);
 
     // A change of role alone does not trigger another round.
-    private static RoleMember Bare(RoleMember member) => member with { Role = default };
+    private static RoleMember WithoutRole(RoleMember member) => member with { Role = default };
 }

@@ -169,11 +169,11 @@ internal sealed partial class SynchronousStandbyLoop(
         // If commits must wait for a node that did not vote, any other node is more likely to respond than the lost leader.
         bool IsLost(NodeConfig node) => node.Name == lastLeader && !isThere(node.Name);
 
-        SynchronousList With(Func<NodeConfig, bool> isWell) => SynchronousPolicyRule.Choose(
+        SynchronousList With(Func<NodeConfig, bool> isAvailable) => SynchronousPolicyRule.Choose(
             config.Synchronous, self.FailureDomain,
             [.. config.Nodes.Where(n => n.Name != self.Name).Select(n => new SynchronousStandby(
-                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, !n.NoFailover, isWell(n) ? TimeSpan.MaxValue : null,
-                isWell(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
+                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, !n.NoFailover, isAvailable(n) ? TimeSpan.MaxValue : null,
+                isAvailable(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
             {
                 IsSuspended = isSuspended(n.Name),
                 IsVoter = isVoter(n.Name) && !IsLost(n),
