@@ -8,7 +8,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No agent of {{ $labels.cluster }} reports a primary
-          description: Test-PgCluster -Detailed says what keeps a standby from taking over.
+          description: Run Test-PgCluster -Detailed to see why no standby was promoted.
 
       - alert: PgClusterTwoPrimaries
         expr: sum by (cluster) (pgcluster_primary) > 1
@@ -16,38 +16,38 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: More than one node of {{ $labels.cluster }} accepts writes
-          description: Show-PgCluster shows which one the poolers lead to. Keep clients away from the other.
+          description: Run Show-PgCluster to see which node the poolers point to. Block client access to the other node.
 
       - alert: PgClusterCommitsBlocked
         expr: pgcluster_synchronous_standbys_streaming < pgcluster_synchronous_standbys_required
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: Commits in {{ $labels.cluster }} wait for a standby that does not stream
-          description: Get-PgClusterNode shows the standbys. Bring one back, or change the synchronous policy.
+          summary: Commits in {{ $labels.cluster }} are blocked, because a synchronous standby is not streaming
+          description: Run Get-PgClusterNode to see the standbys. Repair one, or change synchronous.mode.
 
       - alert: PgClusterClientsPaused
         expr: pgcluster_pooler_paused == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Clients of pooler {{ $labels.pooler }} of {{ $labels.cluster }} wait
-          description: Get-PgPooler says who paused it; Resume-PgPooler ends the pause.
+          summary: Pooler {{ $labels.pooler }} of {{ $labels.cluster }} is paused, and its clients are waiting
+          description: Run Get-PgPooler to see who paused it, and Resume-PgPooler to resume it.
 
       - alert: PgClusterEtcdUnreachable
         expr: pgcluster_store_reachable == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The daemon of {{ or $labels.node $labels.proxy }} of {{ $labels.cluster }} has lost etcd
-          description: A node cannot be promoted, and a proxy misses the next failover. Check etcd and the network to it.
+          summary: The daemon of {{ or $labels.node $labels.proxy }} of {{ $labels.cluster }} cannot reach etcd
+          description: Without etcd, a node cannot be promoted and a proxy cannot follow a failover. Check etcd and the network.
 
       - alert: PgClusterEtcdRefusesWrites
         expr: max by (cluster) (pgcluster_store_writable) == 0 and max by (cluster) (pgcluster_store_reachable) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: etcd answers the daemons of {{ $labels.cluster }} but accepts no writes, so no failover is possible
+          summary: etcd responds to the daemons of {{ $labels.cluster }} but rejects writes, so no failover is possible
           description: If etcdctl alarm list shows NOSPACE, run etcdctl compact, defrag on each member, and alarm disarm.
 
       - alert: PgClusterProxyOutOfSync
@@ -56,7 +56,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Pooler {{ $labels.proxy }} of {{ $labels.cluster }} could not be pointed to the primary
-          description: Get-PgPooler and the log of its proxy say why.
+          description: Run Get-PgPooler, and read the proxy's log.
 
       - alert: PgClusterNoSuccessor
         expr: min by (cluster) (pgcluster_check_status{check="Successor"}) == 2
@@ -64,15 +64,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No standby of {{ $labels.cluster }} could safely replace the primary
-          description: Invoke-PgElection -WhatIf lists the objections to each standby.
+          description: Run Invoke-PgElection -WhatIf to see why each standby is ineligible.
 
       - alert: PgClusterAgentDown
         expr: up{job="pgcluster"} == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The daemon at {{ $labels.instance }} does not answer
-          description: Check its host, and systemctl status 'pgcluster-*' there.
+          summary: The daemon at {{ $labels.instance }} is not responding
+          description: Check that the host is up, and run systemctl status 'pgcluster-*' on it.
 
       - alert: PgClusterNoSynchronousStandby
         expr: >-
@@ -81,11 +81,11 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: Commits in {{ $labels.cluster }} no longer wait for a standby
-          description: The loss of the primary could now lose commits. Get-PgClusterHistory says why the standbys were removed.
+          summary: Cluster {{ $labels.cluster }} no longer has a synchronous standby
+          description: A failure of the primary could now lose commits. Run Get-PgClusterHistory to see why the standbys were removed.
 
       - alert: PgClusterCheckFails
-        # The checks that are left out have alerts of their own. A node that is out of service need not stream.
+        # The excluded checks have their own alerts. A node that is out of service need not stream.
         expr: >-
           max by (cluster, check) (pgcluster_check_status{check!~"Successor|AgentAnswers|Consensus|StandbyStreams"}) == 2
           or (max by (cluster, check) (pgcluster_check_status{check="StandbyStreams"}) == 2
@@ -93,15 +93,15 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The check {{ $labels.check }} of {{ $labels.cluster }} fails
-          description: Test-PgCluster -Detailed shows the evidence and the remedy.
+          summary: The check {{ $labels.check }} of {{ $labels.cluster }} is failing
+          description: Run Test-PgCluster -Detailed to see the cause and the remedy.
 
       - alert: PgClusterEtcdNearlyFull
         expr: max by (cluster) (pgcluster_check_status{check="StoreSpace"}) == 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: etcd of {{ $labels.cluster }} has used four fifths of its quota
+          summary: etcd of {{ $labels.cluster }} has used 80% of its quota
           description: Run etcd with --auto-compaction-retention, and defragment each member.
 
       - alert: PgClusterChecksMissing
@@ -110,15 +110,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The agent of {{ $labels.node }} of {{ $labels.cluster }} cannot complete its checks
-          description: Its log has the error, with id 6010.
+          description: Search the agent's log for event 6010.
 
       - alert: PgClusterNotificationsFail
         expr: pgcluster_notifications_pending > 0 or increase(pgcluster_notifications_dropped_total[1h]) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Receiver {{ $labels.receiver }} of {{ $labels.cluster }} does not get all notifications
-          description: Test-PgNotification -Detailed says why.
+          summary: Notifications from {{ $labels.cluster }} to receiver {{ $labels.receiver }} are delayed or dropped
+          description: Run Test-PgNotification -Detailed to see the error.
 
       - alert: PgClusterNodeUnhealthy
         expr: >-
@@ -127,24 +127,24 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: The observers call {{ $labels.peer }} of {{ $labels.cluster }} unhealthy
-          description: Get-PgNodeHealth says why.
+          summary: The observers report {{ $labels.peer }} of {{ $labels.cluster }} as unhealthy
+          description: Run Get-PgNodeHealth to see the cause.
 
       - alert: PgClusterTooFewObservers
         expr: max by (cluster) (pgcluster_health_voters_present - pgcluster_health_votes_needed) < 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: Too few observers of {{ $labels.cluster }} vote on health
-          description: Get-PgQuorum names those that are missing.
+          summary: Too few health observers of {{ $labels.cluster }} are reporting
+          description: Run Get-PgQuorum to see which observers are missing.
 
       - alert: PgClusterStandbyNotStreaming
         expr: pgcluster_streaming + pgcluster_primary + pgcluster_suspended == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }} does not replicate
-          description: Repair-PgClusterNode -WhatIf says what it needs.
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }} is not replicating
+          description: Run Repair-PgClusterNode -WhatIf to see which repair the node needs.
 
       - alert: PgClusterStandbyLags
         expr: pgcluster_replay_lag_seconds > 60 unless pgcluster_suspended == 1
@@ -152,14 +152,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Standby {{ $labels.node }} of {{ $labels.cluster }} is more than a minute behind
-          description: Look for a slow network link, a slow disk, or a query that holds up its replay.
+          description: Check for a slow network link, a slow disk, or a query that blocks WAL replay.
 
       - alert: PgClusterArchiveBacklog
         expr: pgcluster_archive_backlog_segments > 16
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: WAL of {{ $labels.node }} of {{ $labels.cluster }} waits for the archiver
+          summary: WAL archiving on {{ $labels.node }} of {{ $labels.cluster }} is falling behind
           description: Check archive_command. Above failover.max_archive_backlog, a planned failover is refused if its target cannot archive the rest.
 
       - alert: PgClusterSlotHoldsRows
@@ -167,16 +167,16 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A replication slot on {{ $labels.node }} of {{ $labels.cluster }} keeps VACUUM from removing rows
-          description: Test-PgCluster -Detailed names the slot, in the check SlotHorizon.
+          summary: A replication slot on {{ $labels.node }} of {{ $labels.cluster }} prevents VACUUM from removing rows
+          description: Run Test-PgCluster -Detailed. The check SlotHorizon names the slot.
 
       - alert: PgClusterCertificateEnds
         expr: pgcluster_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A certificate of {{ $labels.cluster }} ends within 30 days, or cannot be used
-          description: Test-PgCluster -Detailed names the file. New-PgClusterCertificate -Force renews it.
+          summary: A certificate of {{ $labels.cluster }} expires within 30 days or is unusable
+          description: Run Test-PgCluster -Detailed to find the file, and New-PgClusterCertificate -Force to renew it.
 
       - alert: PgClusterFailoverSuspended
         expr: max by (cluster) (pgcluster_check_status{check=~"NotSuspended|NotInMaintenance"}) > 0
@@ -184,19 +184,19 @@ groups:
         labels: { severity: info }
         annotations:
           summary: Automatic failover of {{ $labels.cluster }} is suspended
-          description: Get-PgCluster says by whom and until when. Resume-PgCluster ends the suspension.
+          description: Run Get-PgCluster to see who suspended it and until when. Run Resume-PgCluster to end maintenance mode.
 
       - alert: PgClusterConfigurationsDiffer
         expr: min by (cluster) (pgcluster_config_hash) != max by (cluster) (pgcluster_config_hash)
         for: 30m
         labels: { severity: info }
         annotations:
-          summary: The agents of {{ $labels.cluster }} were started with different files
-          description: Give every host the same file, then run Update-PgDaemon.
+          summary: The agents of {{ $labels.cluster }} were started with different configuration files
+          description: Copy the same file to every host, then run Update-PgDaemon.
 
       - alert: PgClusterNewTimeline
         expr: max by (cluster) (pgcluster_timeline) > (max by (cluster) (pgcluster_timeline offset 10m) > 0)
         labels: { severity: info }
         annotations:
           summary: A standby of {{ $labels.cluster }} was promoted
-          description: Get-PgClusterHistory says by whom and why.
+          description: Run Get-PgClusterHistory to see who started the failover and why.

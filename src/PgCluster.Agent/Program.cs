@@ -4,7 +4,7 @@ using System.CommandLine.Parsing;
 using PgCluster;
 using PgCluster.Agent.Commands;
 
-// Nothing but the loop: it has to be there quickly, and stay small.
+// The software watchdog skips the parser, so that it starts quickly and stays small.
 if (args is [GuardCommand.Name, var dataDirectory])
 {
     return await GuardCommand.RunAsync(dataDirectory);
@@ -48,24 +48,24 @@ try
 {
     var parsed = root.Parse(args);
 
-    // The parser takes an option that a command does not have for a name, and no name begins so.
+    // The parser treats an unknown option as an argument. No valid argument begins with two dashes.
     if (parsed.CommandResult.Children.OfType<ArgumentResult>().SelectMany(argument => argument.Tokens)
         .FirstOrDefault(word => word.Value is ['-', '-', _, ..]) is { } unknown
         && !args.Contains("--"))
     {
         throw new PgClusterException(
             Reason.InvalidArgument,
-            $"'{parsed.CommandResult.Command.Name}' has no option {unknown.Value}: --help lists those that it has.");
+            $"'{parsed.CommandResult.Command.Name}' has no option {unknown.Value}; use --help to list its options");
     }
 
     if (DaemonCommand.Is(parsed.CommandResult.Command))
     {
-        // A daemon hears signals itself. The parser would end it two seconds after the first, in the middle of its handover or drain.
+        // A daemon handles signals itself. The parser would terminate it two seconds after the first one, in the middle of a drain.
         configuration.ProcessTerminationTimeout = null;
     }
     else if (parsed.CommandResult.Command.Options.Contains(OperationCommand.DryRun))
     {
-        // An operation that is asked to stop undoes its steps, or goes on past its point of no return. Its own budgets end it.
+        // A cancelled operation needs time to undo its steps, or to finish after its point of no return. Its own timeouts limit that.
         configuration.ProcessTerminationTimeout = Timeout.InfiniteTimeSpan;
     }
 

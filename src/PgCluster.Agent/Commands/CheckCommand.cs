@@ -10,8 +10,7 @@ internal static class CheckCommand
     {
         var command = new Command(
             "check",
-            "Checks everything that the cluster's health and its next failover depend on. Changes nothing; "
-                + "exit code 1 when a check failed.");
+            "Checks the cluster's health and its readiness for a failover. Exits with code 1 if a check fails.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

@@ -11,11 +11,11 @@ internal static class ConfigurationOptions
 {
     public static Option<string?> ConfigFile { get; } = new("--config-file", "-c")
     {
-        Description = $"The cluster's configuration file; else {ClusterConfiguration.FileVariable}.",
+        Description = $"The cluster's configuration file. Default: the environment variable {ClusterConfiguration.FileVariable}.",
         Recursive = true,
     };
 
-    public static Option<bool> Json { get; } = new("--json") { Description = "Print JSON for machines.", Recursive = true };
+    public static Option<bool> Json { get; } = new("--json") { Description = "Print the result as JSON.", Recursive = true };
 
     // Hidden: they would bury the commands' own options in every help; 'config show' lists them with their meaning.
     private static readonly (string Path, Option<string?> Option)[] Flags =

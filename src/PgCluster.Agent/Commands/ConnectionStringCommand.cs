@@ -8,11 +8,11 @@ internal static class ConnectionStringCommand
 {
     public static Command Create()
     {
-        var driver = new Option<ClientDriver>("--driver") { Description = "The syntax of the string; libpq when not given." };
-        var database = new Option<string?>("--database") { Description = "The database; postgres.database when not given." };
-        var user = new Option<string?>("--user") { Description = "The application's role; left out when not given." };
-        var caFile = new Option<string?>("--ca-file") { Description = "Path of the CA's certificate on the application's host." };
-        var command = new Command("connection-string", "Prints an application's connection string, with timeouts for a failover.")
+        var driver = new Option<ClientDriver>("--driver") { Description = "The driver whose syntax to use. Default: Libpq." };
+        var database = new Option<string?>("--database") { Description = "The database name. Default: postgres.database." };
+        var user = new Option<string?>("--user") { Description = "The application's SQL role. Default: omitted from the string." };
+        var caFile = new Option<string?>("--ca-file") { Description = "The path of the CA certificate on the application's host." };
+        var command = new Command("connection-string", "Prints a connection string for applications, with timeouts that suit a failover.")
         {
             driver, database, user, caFile,
         };

@@ -16,7 +16,7 @@ internal static partial class DaemonCommand
 {
     // Hidden: a daemon gives it to the one it starts.
     private static readonly Option<bool> Rehearses = new(
-        SuccessorLauncher.RehearsalOption) { Description = "Take over as far as that can be done without doing it.", Hidden = true };
+        SuccessorLauncher.RehearsalOption) { Description = "Test the handoff from the running daemon, then exit.", Hidden = true };
 
     /// <summary>Makes one of them.</summary>
     /// <param name="command">Its name, help and options.</param>
@@ -63,8 +63,8 @@ internal static partial class DaemonCommand
         if (OsAccount.IsRoot)
         {
             warnings.Add(new(
-                "Root", CheckStatus.Warning, "this daemon runs as root, and so does whoever takes it over",
-                "run it as the user of PostgreSQL or PgBouncer, as the units do"));
+                "Root", CheckStatus.Warning, "this daemon runs as root, so an attacker who compromises it gains root privileges",
+                "run it as the operating system user of PostgreSQL or PgBouncer, as the systemd units do"));
         }
 
         if (warnings.Count > 0)

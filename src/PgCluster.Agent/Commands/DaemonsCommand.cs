@@ -11,7 +11,7 @@ internal static class DaemonsCommand
     public static Command Create()
     {
         var command = new Command(
-            "daemons", "Shows the processes of supervise, proxy and observe.") { Upgrade(), Rehearse(), Stop(), Reload() };
+            "daemons", "Lists the running agents, proxies and observers.") { Upgrade(), Rehearse(), Stop(), Reload() };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -40,10 +40,10 @@ internal static class DaemonsCommand
     private static Command Upgrade()
     {
         var names =
-            new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
-        var drain = UpToADay("--drain-timeout", "How long streams of an old process may go on; agent.drain_timeout when not given.");
+            new Argument<string[]>("daemon") { Description = "Daemon names. Default: all daemons.", Arity = ArgumentArity.ZeroOrMore };
+        var drain = UpToADay("--drain-timeout", "How long an old process may serve its open streams. Default: agent.drain_timeout.");
         var command = new Command(
-            "upgrade", "Replaces daemons by new processes of the installed program, one by one, the primary's agent last.")
+            "upgrade", "Upgrades daemons in place to the installed version, one at a time and the primary's agent last.")
         {
             names, drain, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
@@ -60,7 +60,7 @@ internal static class DaemonsCommand
             return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
                 Summary = report =>
-                    $"{report.Outcome}: replaced {report.DoneOn(StepNames.Follow)}; {report.DurationSeconds:0.000} s in all.",
+                    $"{report.Outcome}: replaced {report.DoneOn(StepNames.Follow)}; {report.DurationSeconds:0.000} s in total.",
             }.RunAsync(cancellationToken);
         });
         return command;
@@ -69,9 +69,9 @@ internal static class DaemonsCommand
     private static Command Rehearse()
     {
         var names =
-            new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
+            new Argument<string[]>("daemon") { Description = "Daemon names. Default: all daemons.", Arity = ArgumentArity.ZeroOrMore };
         var command = new Command(
-            "rehearse", "Starts the daemons' programs to see whether they could take over; the daemons go on.") { names };
+            "rehearse", "Tests whether the installed version could replace the running daemons. Exits with code 3 if not.") { names };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -100,10 +100,10 @@ internal static class DaemonsCommand
 
     private static Command Stop()
     {
-        var name = new Argument<string>("name") { Description = "The daemon." };
-        var drain = UpToADay("--drain-timeout", "Accept nobody any more, and let what is open go on for so long first.");
-        var timeout = UpToADay("--timeout", "How long it may take to end after that; 2m when not given.");
-        var command = new Command("stop", "Ends a daemon in an orderly way.") { name, drain, timeout };
+        var name = new Argument<string>("daemon") { Description = "The daemon's name." };
+        var drain = UpToADay("--drain-timeout", "First stop accepting connections, and let open calls finish for up to this long.");
+        var timeout = UpToADay("--timeout", "How long to wait for the daemon to exit, after any drain. Default: 2m.");
+        var command = new Command("stop", "Stops a daemon cleanly.") { name, drain, timeout };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -121,10 +121,13 @@ internal static class DaemonsCommand
 
     private static Command Reload()
     {
-        var pid = new Argument<int>("pid") { Description = "The daemon's process id; $MAINPID in a unit." };
-        var timeout = UpToADay("--timeout", "How long to wait for the new process; 80s when not given.");
+        var pid = new Argument<int>("pid") { Description = "The daemon's process ID ($MAINPID in a systemd unit)." };
+        var timeout = UpToADay("--timeout", "How long to wait for the new process. Default: 80s.");
         var command = new Command(
-            "reload", "Replaces one daemon of this machine, and fails unless the new process takes over.") { pid, timeout };
+            "reload", "Upgrades one daemon on this host in place, and fails if the handoff fails. systemctl reload runs this command.")
+        {
+            pid, timeout
+        };
         command.SetAction((parsed, cancellationToken) => DaemonCommand.RunInUnitAsync("daemons reload", async () =>
         {
             var reload = new DaemonReload(new DaemonDirectory(ConfigurationOptions.Load(parsed).Config), TimeProvider.System);
@@ -141,7 +144,7 @@ internal static class DaemonsCommand
         {
             if (result.GetValueOrDefault<TimeSpan?>() is { } time && (time < TimeSpan.Zero || time > TimeSpan.FromDays(1)))
             {
-                result.AddError($"{name} takes 0 to 86400 seconds.");
+                result.AddError($"{name} must be between 0 and 86400 seconds.");
             }
         });
         return option;
@@ -153,7 +156,7 @@ internal static class DaemonsCommand
         var (daemons, silent) = await cluster.GetDaemonsAsync(cancellationToken);
         foreach (var error in silent)
         {
-            Console.Error.WriteLine($"pgcluster: cannot list the daemons of a machine: {error.Message}");
+            Console.Error.WriteLine($"pgcluster: could not list the daemons of a host: {error.Message}");
         }
 
         if (names is not { Length: > 0 })
@@ -165,7 +168,10 @@ internal static class DaemonsCommand
             is { } unknown
             ? throw new PgClusterException(
                 Reason.InvalidArgument,
-                $"no daemon is named {unknown}; there are {string.Join(", ", daemons.Select(d => d.Name).Distinct())}") { Target = unknown }
+                $"no daemon is named {unknown}; the daemons are: {string.Join(", ", daemons.Select(d => d.Name).Distinct())}")
+            {
+                Target = unknown
+            }
             : [.. daemons.Where(d => names.Contains(d.Name, StringComparer.OrdinalIgnoreCase))];
     }
 }

@@ -10,12 +10,12 @@ internal static class DurabilityCommand
     {
         var survive = new Option<DurabilityScope>("--survive")
         {
-            Description = "What is lost at once: any one Node, or all nodes of any one Zone.",
+            Description = "The failure to test: the loss of any one node, or of all nodes in any one failure domain (Zone).",
             DefaultValueFactory = _ => DurabilityScope.Node
         };
         var command = new Command(
             "durability",
-            "Says whether every acknowledged commit would outlive a loss, with the proof or the counter-example.") { survive };
+            "Tests whether every acknowledged commit would survive the loss of a node or zone. Exits with code 1 if not.") { survive };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

@@ -17,7 +17,7 @@ internal static class DurationOption
                 return duration;
             }
 
-            result.AddError($"{name} is '{text}'; {DurationText.Expected}");
+            result.AddError($"invalid value '{text}' for {name}; {DurationText.Expected}");
             return null;
         },
     };

@@ -3,13 +3,13 @@ using System.Globalization;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster election</c>: who would lead next.</summary>
+/// <summary><c>pgcluster election</c>: simulates an election.</summary>
 internal static class ElectionCommand
 {
     public static Command Create()
     {
         var command = new Command(
-            "election", "Shows who would lead next if the leader were lost now, and why nobody else. Changes nothing.");
+            "election", "Shows which standby would be elected if the primary failed now, and why. Changes nothing.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

@@ -15,7 +15,7 @@ internal static class ExitCodes
     /// <summary>Refused before anything was changed.</summary>
     public const int Refused = 3;
 
-    /// <summary>A person has to look.</summary>
+    /// <summary>An operator must intervene.</summary>
     public const int NeedsOperator = 4;
 
     /// <summary>The caller cancelled.</summary>

@@ -7,21 +7,24 @@ internal static class FailoverCommand
 {
     public static Command Create()
     {
-        var target = new Option<string?>("--target") { Description = "The node to promote; else the best candidate." };
+        var target = new Option<string?>("--target") { Description = "The node to promote. Default: the best candidate." };
         var force = new Option<bool>("--force")
         {
-            Description = "Go on although the primary is gone, or a node that takes no part does not answer."
+            Description = "Continue even if the primary is down, or if a node that is not involved does not respond."
         };
         var allowLoss =
-            new Option<bool>("--allow-data-loss") { Description = "Go on although nobody can vouch for every acknowledged commit." };
+            new Option<bool>("--allow-data-loss") { Description = "Continue even if the target may lack acknowledged commits." };
         var policy =
-            new Option<BlockerPolicy>("--blocker-policy") { Description = "What to do with transactions that keep a pooler from pausing." };
-        var measure = new Option<int>("--measure") { Description = "Run this many writers meanwhile and report the gap they saw." };
+            new Option<BlockerPolicy>("--blocker-policy")
+            {
+                Description = "How to handle transactions that prevent a pooler from pausing. Default: Wait."
+            };
+        var measure = OperationCommand.WritersOption();
         var uri = new Option<string?>("--uri")
         {
-            Description = "libpq URI the writers use; else the first application pooler of the configuration."
+            Description = "The libpq URI for the test writers. Default: the first application pooler in the configuration."
         };
-        var command = new Command("failover", "Moves the primary role to another node.")
+        var command = new Command("failover", "Runs a planned failover: promotes a standby and demotes the current primary.")
         {
             target, force, allowLoss, policy, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes, measure, uri
         };
@@ -40,14 +43,14 @@ internal static class FailoverCommand
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {
-                Question = $"Move the primary of {cluster.Name} from {operation.Plan.From ?? "nobody"} to {operation.Plan.To}?",
+                Question = $"Move the primary of {cluster.Name} from {operation.Plan.From ?? "(no primary)"} to {operation.Plan.To}?",
                 Writers = parsed.GetValue(measure) is > 0 and var writers
                     ? () => new() { Uri = parsed.GetValue(uri) ?? cluster.ClientUri, Writers = writers }
                     : null,
                 ShowJson = (report, gap) => Output.Json(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput),
                 Summary = report =>
-                    $"{report.Outcome}: the primary is {report.NewPrimary}, it was {report.OldPrimary}; "
-                        + $"{report.DurationSeconds:0.000} s in all, clients were paused for {report.PausedSeconds ?? 0:0.000} s.",
+                    $"{report.Outcome}: the primary is {report.NewPrimary} (previously {report.OldPrimary}); "
+                        + $"{report.DurationSeconds:0.000} s in total, clients were paused for {report.PausedSeconds ?? 0:0.000} s.",
             }.RunAsync(cancellationToken);
         });
         return command;

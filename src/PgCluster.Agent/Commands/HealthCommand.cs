@@ -9,7 +9,7 @@ internal static class HealthCommand
     public static Command Create()
     {
         var command = new Command(
-            "health", "Shows each node's health as seen from here, as the observers agree, and as an administrator decided.");
+            "health", "Shows each node's health: the result of a probe from this host, the observers' vote, and whether it is in service.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

@@ -8,7 +8,7 @@ internal static class HistoryCommand
 {
     public static Command Create()
     {
-        var command = new Command("history", "Shows past operations, newest first.");
+        var command = new Command("history", "Lists past operations, newest first.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

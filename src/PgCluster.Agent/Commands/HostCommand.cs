@@ -11,12 +11,11 @@ internal static class HostCommand
 
     public static Command Create()
     {
-        var node = new Option<string>("--node")
+        var node = new Option<string?>("--node")
         {
-            Description = "Name of the node that this host is. The default is the host name.",
-            DefaultValueFactory = _ => Environment.MachineName,
+            Description = "The name of this host's node. Default: the host name.",
         };
-        var setup = new Command("setup", $"Configures and starts etcd, PgBouncer and the agent from {UnitsConfigFile}. It can be repeated.")
+        var setup = new Command("setup", $"Configures and starts etcd, PgBouncer and the agent from {UnitsConfigFile}. Safe to run again.")
         {
             node, OperationCommand.DryRun, OperationCommand.Yes,
         };
@@ -25,11 +24,11 @@ internal static class HostCommand
             if (parsed.GetValue(ConfigurationOptions.ConfigFile) is { } file && Path.GetFullPath(file) != UnitsConfigFile)
             {
                 throw new PgClusterException(
-                    Reason.InvalidArgument, $"the units read {UnitsConfigFile}; copy {file} there and omit --config-file");
+                    Reason.InvalidArgument, $"the systemd units read {UnitsConfigFile}; copy {file} there and omit --config-file");
             }
 
             var config = ConfigurationOptions.Load(parsed, UnitsConfigFile).Config;
-            var host = new HostRoles(config, config.Node(config.NodeNamed(parsed.GetRequiredValue(node))));
+            var host = new HostRoles(config, config.Node(config.NodeNamed(parsed.GetValue(node) ?? Environment.MachineName)));
             var operation = new HostSetup(host, Caller.Name, TimeProvider.System);
             await operation.PlanAsync(cancellationToken);
             return await new OperationCommand(parsed, operation) { MayBeEmpty = true }.RunAsync(cancellationToken);

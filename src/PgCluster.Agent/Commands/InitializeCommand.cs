@@ -7,24 +7,25 @@ internal static class InitializeCommand
 {
     public static Command Create()
     {
-        var isNew = new Option<bool>("--new") { Description = "Make a new cluster: initdb on one node, copies on the others." };
+        var isNew =
+            new Option<bool>("--new") { Description = "Create a new cluster: run initdb on one node and take base backups on the others." };
         var primary = new Option<string>("--primary")
         {
-            Description = "With --new: the node whose server is made first; else the one of the highest weight.",
+            Description = "With --new: the first primary. Default: the node with the highest weight.",
             DefaultValueFactory = _ => ""
         };
         var locale = new Option<string>("--locale")
         {
-            Description = "With --new: the locale, as initdb takes it.",
+            Description = "With --new: the locale to pass to initdb.",
             DefaultValueFactory = _ => new InitializeRequest().Locale
         };
         var encoding = new Option<string>("--encoding")
         {
-            Description = "With --new: the encoding, as initdb takes it.",
+            Description = "With --new: the encoding to pass to initdb.",
             DefaultValueFactory = _ => new InitializeRequest().Encoding
         };
         var command = new Command(
-            "initialize", "Takes a streaming cluster under management, without a restart of any server; or makes a new one.")
+            "initialize", "Adopts a running primary and its standbys without a restart, or creates a new cluster with --new.")
         {
             isNew, primary, locale, encoding, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
@@ -44,8 +45,8 @@ internal static class InitializeCommand
             return await new OperationCommand(parsed, operation)
             {
                 Question = request.New
-                    ? $"Make {cluster.Name} with primary {operation.Plan.To}?"
-                    : $"Take {cluster.Name} with primary {operation.Plan.To} under management?",
+                    ? $"Create cluster {cluster.Name} with primary {operation.Plan.To}?"
+                    : $"Adopt cluster {cluster.Name} with primary {operation.Plan.To}?",
             }.RunAsync(cancellationToken);
         });
         return command;

@@ -5,5 +5,5 @@ internal static class LinuxOnly
 {
     public static Task<int> RunAsync(string what, Func<Task<int>> run) => OperatingSystem.IsLinux()
         ? run()
-        : throw new PgClusterException(Reason.NotSupportedHere, $"'pgcluster {what}' needs Linux; the client commands work here.");
+        : throw new PgClusterException(Reason.NotSupportedHere, $"'pgcluster {what}' requires Linux; run it on a Linux host");
 }

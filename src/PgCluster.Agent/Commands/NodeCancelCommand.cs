@@ -7,20 +7,20 @@ internal static class NodeCancelCommand
 {
     public static Command Create()
     {
-        var name = new Argument<string>("name") { Description = "The node." };
+        var name = new Argument<string>("node") { Description = "The node's name." };
         var id = new Argument<string?>("id")
         {
-            Description = "The id of the job, as 'pgcluster nodes' shows it; whichever job runs when not given.",
+            Description = "The job ID that 'pgcluster nodes' shows. Default: the running job.",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var command = new Command("cancel", "Cancels the start, rewind or base backup that runs on a node.") { name, id };
+        var command = new Command("cancel", "Cancels the start, rewind or base backup that is running on a node.") { name, id };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var node = parsed.GetRequiredValue(name);
             if (await cluster.FindJobAsync(node, parsed.GetValue(id), cancellationToken) is not { } job)
             {
-                Console.Error.WriteLine($"no job runs on {node}");
+                Console.Error.WriteLine($"no job is running on {node}");
                 return ExitCodes.Done;
             }
 

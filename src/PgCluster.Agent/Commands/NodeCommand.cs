@@ -13,31 +13,34 @@ internal static class NodeCommand
 
     private static Command CreateAdd()
     {
-        var name = new Argument<string>("name") { Description = "The node's name." };
+        var name = new Argument<string>("name") { Description = "The new node's name." };
         var host = new Option<string>("--host")
         {
-            Description = "Host of its PostgreSQL, as the other nodes and the poolers reach it.",
+            Description = "The host name or address at which the other nodes and the poolers reach its PostgreSQL server.",
             Required = true
         };
-        var port = new Option<int>("--port") { Description = "Port of its PostgreSQL.", DefaultValueFactory = _ => 5432 };
+        var port = new Option<int>("--port") { Description = "The PostgreSQL port.", DefaultValueFactory = _ => 5432 };
         var data = new Option<string>("--data-directory")
         {
-            Description = "PostgreSQL's data directory there: missing or empty, or of this very cluster.",
+            Description = "The data directory on that host. It must be missing, empty, or belong to this cluster.",
             Required = true
         };
         var agent =
-            new Option<string?>("--agent") { Description = "Where its agent serves the agent API, host:port; else port 8432 of its host." };
+            new Option<string?>("--agent") { Description = "The agent's gRPC address, as host:port. Default: port 8432 on --host." };
         var http = new Option<string?>("--http")
         {
-            Description = "Where its agent serves health and metrics, host:port; else port 8433 of its host."
+            Description = "The agent's address for health checks and metrics, as host:port. Default: port 8433 on --host."
         };
-        var log = new Option<string>("--log-file") { Description = "File that takes the server's output.", DefaultValueFactory = _ => "" };
-        var domain = new Option<string>("--failure-domain") { Description = "Rack, zone or site.", DefaultValueFactory = _ => "" };
-        var weight = new Option<int>("--weight") { Description = "Preference among equals." };
-        var noFailover = new Option<bool>("--no-failover") { Description = "The node must never be promoted." };
-        var noWait = new Option<bool>("--no-wait") { Description = "Return before it streams." };
-        var timeout = DurationOption.Create("--timeout", "How long it may take until it streams; 1h when not given.");
-        var command = new Command("add", "Makes a host a standby of the cluster; its agent makes the copy by itself.")
+        var log =
+            new Option<string>("--log-file") { Description = "The file that receives PostgreSQL's output.", DefaultValueFactory = _ => "" };
+        var domain =
+            new Option<string>("--failure-domain") { Description = "The node's rack, zone or site.", DefaultValueFactory = _ => "" };
+        var weight =
+            new Option<int>("--weight") { Description = "The node's priority among otherwise equal candidates. A higher weight wins." };
+        var noFailover = new Option<bool>("--no-failover") { Description = "Never promote this node." };
+        var noWait = new Option<bool>("--no-wait") { Description = "Do not wait until the node is streaming." };
+        var timeout = DurationOption.Create("--timeout", "How long to wait until the node is streaming. Default: 1h.");
+        var command = new Command("add", "Adds a standby to the cluster. The node's agent takes the base backup.")
         {
             name, host, port, data, agent, http, log, domain, weight, noFailover, noWait, timeout, OperationCommand.Why,
             OperationCommand.DryRun,
@@ -71,9 +74,9 @@ internal static class NodeCommand
 
     private static Command CreateRemove()
     {
-        var name = new Argument<string>("name") { Description = "The node's name." };
-        var stop = new Option<bool>("--stop-server") { Description = "Let its agent stop its server; else it goes on as it is." };
-        var command = new Command("remove", "Takes a standby out of the cluster.")
+        var name = new Argument<string>("node") { Description = "The node's name." };
+        var stop = new Option<bool>("--stop-server") { Description = "Also stop PostgreSQL on the node. By default it keeps running." };
+        var command = new Command("remove", "Removes a standby from the cluster.")
         {
             name, stop, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };

@@ -7,11 +7,13 @@ internal static class NodeSetCommand
 {
     public static Command Create()
     {
-        var name = new Argument<string>("name") { Description = "The node's name." };
-        var domain = new Option<string?>("--failure-domain") { Description = "Rack, zone or site; \"\" for none." };
-        var weight = new Option<int?>("--weight") { Description = "Preference among equals; higher is taken first." };
-        var noFailover = new Option<bool?>("--no-failover") { Description = "true: the node must never be promoted; false: it may." };
-        var command = new Command("set", "Changes failure domain, weight or no_failover of a node, for the whole cluster.")
+        var name = new Argument<string>("node") { Description = "The node's name." };
+        var domain = new Option<string?>("--failure-domain") { Description = "The node's rack, zone or site. An empty string clears it." };
+        var weight =
+            new Option<int?>("--weight") { Description = "The node's priority among otherwise equal candidates. A higher weight wins." };
+        var noFailover =
+            new Option<bool?>("--no-failover") { Description = "With true, the node is never promoted. With false, it may be." };
+        var command = new Command("set", "Changes a node's failure domain, weight or no_failover setting in etcd.")
         {
             name, domain, weight, noFailover, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };

@@ -9,15 +9,19 @@ internal static class NodeSuspensionCommand
     public static Command Create()
     {
         var node = new Argument<string>("node") { Description = "The node to take out of service." };
-        var why = new Option<string>("--why") { Description = "Why; others are told.", Required = true };
+        var why = OperationCommand.WhyOption(null);
         var length = DurationOption.Create(
-            "--for", "For how long, for example 30m; it ends by itself then. Without it only resume ends it.");
+            "--for", "How long the node stays out of service, such as 30m. Default: until 'nodes resume'.");
         var drain =
-            new Option<bool>("--drain") { Description = "Move the primary away from it, and wait until no client session is left on it." };
-        var drainTimeout = DurationOption.Create("--drain-timeout", "How long to wait for the sessions; 1m when not given.");
+            new Option<bool>("--drain")
+            {
+                Description = "Fail over if the node is the primary, and wait until its client sessions have ended."
+            };
+        var drainTimeout = DurationOption.Create("--drain-timeout", "How long to wait for client sessions to end. Default: 1m.");
         var force =
-            new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var command = new Command("suspend", "Takes a node out of service: never promoted, not read from, no commit waits for it.")
+            new Option<bool>("--force") { Description = "Continue even if fewer synchronous standbys remain than are configured." };
+        var command = new Command(
+            "suspend", "Takes a node out of service, so that it is not promoted, used for reads, or chosen as a synchronous standby.")
         {
             node, why, length, drain, drainTimeout, force, OperationCommand.DryRun, OperationCommand.Yes
         };
@@ -57,12 +61,13 @@ internal static class NodeSuspensionCommand
 
     public static Command CreateHandover()
     {
-        var node = new Argument<string>("node") { Description = "The node that hands over." };
-        var why = new Option<string>("--why") { Description = "Why; others are told.", DefaultValueFactory = _ => "handover" };
-        var timeout = DurationOption.Create("--timeout", "How long all of it may take; 1m when not given.");
+        var node = new Argument<string>("node") { Description = "The node to drain." };
+        var why = OperationCommand.WhyOption("handover");
+        var timeout = DurationOption.Create("--timeout", "The time limit for the whole operation. Default: 1m.");
         var force =
-            new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var command = new Command("handover", "Gives a node's role to the best other one, the primary's too, so that it can be stopped.")
+            new Option<bool>("--force") { Description = "Continue even if fewer synchronous standbys remain than are configured." };
+        var command = new Command(
+            "handover", "Drains a node so that it can be stopped: moves its role as primary or synchronous standby to another node.")
         {
             node, why, timeout, force, OperationCommand.DryRun, OperationCommand.Yes
         };
@@ -82,7 +87,7 @@ internal static class NodeSuspensionCommand
             {
                 MayBeEmpty = true,
                 Summary = report =>
-                    $"{request.Node} {(report.Outcome == OperationOutcome.Succeeded ? "has handed over" : "has not handed over")}",
+                    $"{request.Node} {(report.Outcome == OperationOutcome.Succeeded ? "was drained" : "was not drained")}",
             }.RunAsync(cancellationToken);
         });
         return command;
@@ -90,8 +95,8 @@ internal static class NodeSuspensionCommand
 
     public static Command CreateResume()
     {
-        var node = new Argument<string>("node") { Description = "The node to put back." };
-        var command = new Command("resume", "Puts a node back into service.") { node };
+        var node = new Argument<string>("node") { Description = "The node to return to service." };
+        var command = new Command("resume", "Returns a node to service.") { node };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

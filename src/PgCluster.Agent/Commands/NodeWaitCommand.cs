@@ -7,13 +7,14 @@ internal static class NodeWaitCommand
 {
     public static Command Create()
     {
-        var names = new Argument<string[]>("name") { Description = "The nodes; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
+        var names = new Argument<string[]>("node") { Description = "Node names. Default: all nodes.", Arity = ArgumentArity.ZeroOrMore };
         var condition = new Option<NodeCondition>("--for")
         {
-            Description = "Ready: in its role, in service and healthy; InRole: its agent answers and its PostgreSQL runs in its role."
+            Description = "InRole: the agent responds, and PostgreSQL is the primary or a streaming standby. "
+                + "Ready (the default): the node is also in service and healthy."
         };
-        var timeout = DurationOption.Create("--timeout", "How long to wait; 5m when not given.");
-        var command = new Command("wait", "Waits until nodes are ready.") { names, condition, timeout };
+        var timeout = DurationOption.Create("--timeout", "How long to wait. Default: 5m.");
+        var command = new Command("wait", "Waits until nodes are ready. Exits with code 1 on timeout.") { names, condition, timeout };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

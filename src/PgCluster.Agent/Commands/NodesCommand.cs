@@ -8,7 +8,7 @@ internal static class NodesCommand
 {
     public static Command Create()
     {
-        var command = new Command("nodes", "Shows every node with role, state and lag.")
+        var command = new Command("nodes", "Lists the nodes with their role, state and replication lag.")
         {
             NodeSuspensionCommand.Create(), NodeSuspensionCommand.CreateHandover(), NodeSuspensionCommand.CreateResume()
         };

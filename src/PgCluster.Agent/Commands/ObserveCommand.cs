@@ -11,18 +11,20 @@ internal static class ObserveCommand
     {
         var name = new Option<string>("--name")
         {
-            Description = "Name of this observer: unlike every node and every other observer.",
+            Description = "The observer's name. It must differ from the names of all nodes and other observers.",
             Required = true
         };
-        var http = new Option<string?>("--http") { Description = "host:port to answer /health and /metrics on; nowhere when not given." };
+        var http =
+            new Option<string?>("--http") { Description = "The address for /health and /metrics, as host:port. Default: no listener." };
         return DaemonCommand.Create(
-            new Command("observe", "Votes on the nodes' health from a host without a PostgreSQL.") { name, http },
+            new Command(
+                "observe", "Runs a health observer, which votes on the nodes' health from a host without PostgreSQL.") { name, http },
             (parsed, loaded, rehearses, cancellationToken) => ObserveHost.RunAsync(
                 loaded,
                 parsed.GetRequiredValue(name),
                 parsed.GetValue(http) is { } address
                     ? HostPort.TryParse(address)
-                        ?? throw new PgClusterException(Reason.InvalidArgument, $"--http '{address}' is not host:port")
+                        ?? throw new PgClusterException(Reason.InvalidArgument, $"invalid value '{address}' for --http; expected host:port")
                     : null,
                 rehearses,
                 cancellationToken));

@@ -4,12 +4,12 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>How every command leads through an operation: show the plan, or warn, ask, run and report. It comes to an exit code.</summary>
+/// <summary>Runs an operation for a command: shows the plan, or warns, asks, runs and reports. Returns the exit code.</summary>
 internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
 {
-    public static readonly Option<bool> DryRun = new("--dry-run") { Description = "Print checks and plan; change nothing." };
+    public static readonly Option<bool> DryRun = new("--dry-run") { Description = "Show what the command would do, and change nothing." };
     public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Do not ask for confirmation." };
-    public static readonly Option<string> Why = new("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
+    public static readonly Option<string> Why = WhyOption("");
 
     /// <summary>What is asked without --yes; null for nothing.</summary>
     public string? Question { get; init; }
@@ -27,6 +27,21 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
 
     /// <summary>How it ended, in a sentence.</summary>
     public Func<OperationReport, string> Summary { get; init; } = report => $"{report.Outcome} in {report.DurationSeconds:0.000} s.";
+
+    /// <summary>Creates <c>--reason</c>, with its former spelling <c>--why</c>.</summary>
+    /// <param name="fallback">The default; null if the option is required.</param>
+    public static Option<string> WhyOption(string? fallback) => new("--reason", "--why")
+    {
+        Description = "The reason, which is recorded and shown to other operators.",
+        Required = fallback is null,
+        DefaultValueFactory = fallback is null ? null : _ => fallback,
+    };
+
+    /// <summary>Creates <c>--writers</c>, with its former spelling <c>--measure</c>.</summary>
+    public static Option<int> WritersOption() => new("--writers", "--measure")
+    {
+        Description = "Run this many test writers through a pooler, and report the longest gap between their commits.",
+    };
 
     public async Task<int> RunAsync(CancellationToken cancellationToken)
     {

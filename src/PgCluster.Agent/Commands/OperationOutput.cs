@@ -6,12 +6,13 @@ namespace PgCluster.Agent.Commands;
 internal static class OperationOutput
 {
     /// <summary>Asks; true only for a yes.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: there is nobody to ask.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: standard input is not a terminal.</exception>
     public static bool Confirmed(string question)
     {
         if (Console.IsInputRedirected)
         {
-            throw new PgClusterException(Reason.InvalidArgument, "there is nobody to ask: give --yes to go on without a question");
+            throw new PgClusterException(
+                Reason.InvalidArgument, "this command requires confirmation, but standard input is not a terminal; add --yes");
         }
 
         Console.Error.Write($"{question} [y/N] ");

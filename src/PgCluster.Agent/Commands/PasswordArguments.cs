@@ -38,8 +38,8 @@ internal static class PasswordArguments
         }
 
         Console.Error.WriteLine(
-            "warning: while this starts, everybody on this machine can read a password among the arguments -- leave it out, "
-                + "and name a password file by PGPASSFILE, or write ~/.pgpass");
+            "warning: other users of this host can read a password in the arguments while the command starts; "
+                + "put the password in ~/.pgpass or in the file that PGPASSFILE names");
     }
 
     /// <summary>Whether a URI has a password, as user:password@host or as a parameter.</summary>

@@ -16,22 +16,28 @@ internal static class PlaygroundCommand
         };
         var manager = new Option<ClusterManager>("--manager")
         {
-            Description =
-                "What holds the cluster together: native, or pacemaker, which has hosts of its own, made of namespaces (as root).",
+            Description = "The cluster manager. Pacemaker runs each node in its own namespaces and requires root.",
             DefaultValueFactory = _ => ClusterManager.Native,
         };
         var nodes =
-            new Option<int>("--nodes") { Description = "PostgreSQL servers.", DefaultValueFactory = _ => new PlaygroundOptions().Nodes };
+            new Option<int>("--nodes")
+            {
+                Description = "The number of PostgreSQL servers.",
+                DefaultValueFactory = _ => new PlaygroundOptions().Nodes
+            };
         var members =
-            new Option<int?>("--etcd-members") { Description = "Members of etcd: 1, 3 or 5; 1 when not given, with pacemaker 3." };
+            new Option<int?>("--etcd-members") { Description = "The number of etcd members: 1, 3 or 5. Default: 1, or 3 with Pacemaker." };
         var settings = new Option<string[]>("--set")
         {
-            Description = "An option of its configuration, for example leader.ttl=3s; may be given several times."
+            Description = "Set a configuration option, such as leader.ttl=3s. Can be repeated."
         };
         var tls =
-            new Option<bool>("--tls") { Description = "Let etcd and the agents ask for a certificate: for a machine with other users." };
+            new Option<bool>("--tls") { Description = "Require client certificates for etcd and the agents. Use this on a shared host." };
         var up = new Command(
-            "up", "Makes a whole cluster on this machine; it outlives this command.") { name, manager, nodes, members, tls, settings };
+            "up", "Creates a complete cluster on this host. The cluster keeps running after the command exits.")
+        {
+            name, manager, nodes, members, tls, settings
+        };
         up.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
             var options = new PlaygroundOptions
@@ -50,14 +56,14 @@ internal static class PlaygroundCommand
             return ExitCodes.Done;
         }));
 
-        var down = new Command("down", "Stops everything of a playground and removes it.") { name };
+        var down = new Command("down", "Stops a playground's processes and deletes its files.") { name };
         down.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
             await new PlaygroundManager().RemoveAsync(parsed.GetRequiredValue(name), Progress, cancellationToken);
             return ExitCodes.Done;
         }));
 
-        var list = new Command("list", "Shows the playgrounds of this machine.");
+        var list = new Command("list", "Lists the playgrounds on this host.");
         list.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
             Show(await new PlaygroundManager().ListAsync(cancellationToken), parsed.GetValue(ConfigurationOptions.Json), single: false);
@@ -100,7 +106,7 @@ internal static class PlaygroundCommand
         {
             Output.Table(["What", "Detail"],
             [
-                ["playground", $"{playground.Name}{(playground.Running ? "" : " (not all of it runs)")} in {playground.Path}"],
+                ["playground", $"{playground.Name}{(playground.Running ? "" : " (some processes are not running)")} in {playground.Path}"],
                 ["config", playground.ConfigFile],
                 ["clients", playground.ClientUri],
                 ["etcd", string.Join(" ", playground.EtcdEndpoints)],

@@ -9,8 +9,9 @@ internal static class PoolersCommand
 {
     public static Command Create()
     {
-        var name = new Argument<string>("name") { Description = "The pooler." };
-        var pause = new Command("pause", "Pauses a pooler: its clients wait, at most failover.pause_expiry.") { name };
+        var name = new Argument<string>("pooler") { Description = "The pooler's name." };
+        var pause = new Command(
+            "pause", "Pauses a pooler. Its clients wait until it is resumed, for at most failover.pause_expiry.") { name };
         pause.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -29,7 +30,7 @@ internal static class PoolersCommand
             return ExitCodes.Done;
         });
 
-        var resume = new Command("resume", "Resumes a pooler, whoever paused it.") { name };
+        var resume = new Command("resume", "Resumes a pooler, even if another operator or operation paused it.") { name };
         resume.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -39,9 +40,12 @@ internal static class PoolersCommand
         });
 
         var force =
-            new Option<bool>("--force") { Description = "Also where clients cannot be handed over, those under TLS, and are dropped." };
+            new Option<bool>("--force")
+            {
+                Description = "Restart even if connections that cannot be transferred, such as TLS connections, are dropped."
+            };
         var restart = new Command(
-            "restart", "Restarts a pooler under its clients: a new process takes their connections over.") { name, force };
+            "restart", "Restarts a pooler online: a new PgBouncer process inherits the client connections.") { name, force };
         restart.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -55,9 +59,9 @@ internal static class PoolersCommand
             {
                 Console.Out.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{done.Pooler}: process {done.OldPid} ({done.OldVersion}) is process {done.NewPid} ({done.NewVersion}) now, "
-                        + $"with {done.ClientsKept} of {done.Clients} clients and {done.ServersKept} of {done.Servers} servers, "
-                        + $"after {done.ElapsedMs:0} ms"));
+                    $"{done.Pooler}: process {done.NewPid} ({done.NewVersion}) replaced process {done.OldPid} ({done.OldVersion}) "
+                        + $"in {done.ElapsedMs:0} ms, and kept {done.ClientsKept} of {done.Clients} client connections "
+                        + $"and {done.ServersKept} of {done.Servers} server connections"));
                 foreach (var change in done.Changes)
                 {
                     Console.Out.WriteLine(change);
@@ -67,7 +71,7 @@ internal static class PoolersCommand
             return ExitCodes.Done;
         });
 
-        var command = new Command("poolers", "Shows every pooler with its state and where it leads.")
+        var command = new Command("poolers", "Lists the poolers with their state and the server that each points to.")
         {
             pause, resume, restart, ConnectionStringCommand.Create()
         };
@@ -100,6 +104,6 @@ internal static class PoolersCommand
         var poolers = await cluster.GetPoolersAsync(cancellationToken);
         return poolers.FirstOrDefault(p => string.Equals(p.Name, name, StringComparison.OrdinalIgnoreCase)) ?? throw new PgClusterException(
             Reason.PoolerNotFound,
-            $"no pooler is named {name}; there are {string.Join(", ", poolers.Select(p => p.Name))}") { Target = name };
+            $"no pooler is named {name}; the poolers are: {string.Join(", ", poolers.Select(p => p.Name))}") { Target = name };
     }
 }

@@ -8,9 +8,11 @@ internal static class ProxyCommand
 {
     public static Command Create()
     {
-        var pooler = new Option<string>("--pooler") { Description = "Name of the PgBouncer beside this process.", Required = true };
+        var pooler =
+            new Option<string>("--pooler") { Description = "The name of this host's pooler in the configuration.", Required = true };
         return DaemonCommand.Create(
-            new Command("proxy", "Keeps one PgBouncer pointed to the primary.") { pooler },
+            new Command(
+                "proxy", "Runs a proxy, which keeps one PgBouncer pointed to the primary. The proxy carries no client traffic.") { pooler },
             (parsed, loaded, rehearses, cancellationToken) =>
                 ProxyHost.RunAsync(loaded, parsed.GetRequiredValue(pooler), rehearses, cancellationToken));
     }

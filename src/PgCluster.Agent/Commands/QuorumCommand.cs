@@ -8,7 +8,7 @@ internal static class QuorumCommand
 {
     public static Command Create()
     {
-        var command = new Command("quorum", "Shows who votes on the nodes' health, how many are needed and who is missing.");
+        var command = new Command("quorum", "Lists the health observers and their votes. Exits with code 1 if too few are reporting.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -29,7 +29,8 @@ internal static class QuorumCommand
                     ]));
                 Console.Out.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{(quorum.HasQuorum ? "quorum" : "no quorum")}: {quorum.Present.Count} of {quorum.Voters.Count} voters speak, "
+                    $"{(quorum.HasQuorum ? "quorum" : "no quorum")}: {quorum.Present.Count} of {quorum.Voters.Count} observers "
+                        + $"are reporting, "
                         + $"{quorum.Needed} are needed"));
             }
 

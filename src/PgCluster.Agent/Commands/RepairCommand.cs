@@ -8,10 +8,14 @@ internal static class RepairCommand
 {
     public static Command Create()
     {
-        var node = new Argument<string>("node") { Description = "The node to bring back." };
-        var method = new Option<RepairMethod>("--method") { Description = "How; by default the least that helps." };
-        var keep = new Option<bool>("--keep-copy") { Description = "Keep what is discarded beside the data directory." };
-        var command = new Command("repair", "Brings a node back as a standby of the leader.")
+        var node = new Argument<string>("node") { Description = "The node to repair." };
+        var method = new Option<RepairMethod>("--method")
+        {
+            Description =
+                "Follow repoints the standby, Rewind runs pg_rewind, and Clone takes a base backup. Default: Auto, the first that works."
+        };
+        var keep = new Option<bool>("--keep-copy") { Description = "Keep the discarded data in a directory next to the data directory." };
+        var command = new Command("repair", "Rejoins a node as a standby of the primary, with a rewind or a base backup if necessary.")
         {
             node, method, keep, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
@@ -31,7 +35,7 @@ internal static class RepairCommand
             {
                 MayBeEmpty = true,
                 ShowPlan = (_, json) => Show(operation.Details, json),
-                Question = operation.Details.Discards ? Summary(operation.Details) + ". Go on?" : null,
+                Question = operation.Details.Discards ? Summary(operation.Details) + ". Continue?" : null,
                 Summary = report => $"{report.Outcome}: {Summary(operation.Details)}; {report.DurationSeconds:0.000} s.",
             }.RunAsync(cancellationToken);
         });
@@ -53,8 +57,8 @@ internal static class RepairCommand
         {
             Console.Out.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
-                $"fork {plan.ForkLsn ?? "none"}, timeline {plan.Timeline} and {plan.UpstreamTimeline} of {plan.Upstream}, "
-                    + $"a copy is {plan.CopyBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes"));
+                $"divergence point: {plan.ForkLsn ?? "none"}; timeline: {plan.Timeline} ({plan.Upstream}: {plan.UpstreamTimeline}); "
+                    + $"base backup size: {plan.CopyBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes"));
         }
     }
 
@@ -62,7 +66,7 @@ internal static class RepairCommand
     {
         var bytes = plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of";
         var range = plan.DiscardedFrom is null ? "" : $" ({plan.DiscardedFrom} to {plan.DiscardedTo})";
-        return $"{plan.Method} {plan.Name} behind {plan.Upstream}, because {plan.Why}; "
-            + $"{bytes} bytes of its WAL are {(plan.KeepCopy ? "put aside" : "discarded")}{range}";
+        return $"{plan.Method} {plan.Name} as a standby of {plan.Upstream}, because {plan.Why}; "
+            + $"{bytes} bytes of its WAL are {(plan.KeepCopy ? "saved" : "discarded")}{range}";
     }
 }

@@ -7,9 +7,9 @@ internal static class RestartCommand
 {
     public static Command Create()
     {
-        var nodes = new Argument<string[]>("node") { Description = "The nodes; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
-        var pending = new Option<bool>("--pending") { Description = "Only those with settings that wait for a restart." };
-        var command = new Command("restart", "Restarts PostgreSQL on nodes, one after the other, the primary last and in place.")
+        var nodes = new Argument<string[]>("node") { Description = "Node names. Default: all nodes.", Arity = ArgumentArity.ZeroOrMore };
+        var pending = new Option<bool>("--pending") { Description = "Restart only nodes whose changed settings require a restart." };
+        var command = new Command("restart", "Restarts PostgreSQL one node at a time. The primary is restarted last, without a failover.")
         {
             nodes, pending, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
@@ -27,7 +27,7 @@ internal static class RestartCommand
             {
                 MayBeEmpty = true,
                 Summary = report =>
-                    $"{report.Outcome}: restarted {report.DoneOn(StepNames.Restart)}; {report.DurationSeconds:0.000} s in all, "
+                    $"{report.Outcome}: restarted {report.DoneOn(StepNames.Restart)}; {report.DurationSeconds:0.000} s in total, "
                         + $"clients were paused for {report.PausedSeconds ?? 0:0.000} s.",
             }.RunAsync(cancellationToken);
         });

@@ -4,39 +4,40 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster roles</c>: who should vote, stream and be spare, worked out on paper, or carried out by the leader.</summary>
+/// <summary><c>pgcluster roles</c>: plans the replication roles offline, or has the leader adjust them.</summary>
 internal static class RolesCommand
 {
     public static Command Create()
     {
         var file = new Argument<string>("file")
         {
-            Description = "JSON with the members, or with the nodes as 'pgcluster nodes --json' prints them; - for standard input."
+            Description = "A JSON file with the members, or the output of 'pgcluster nodes --json'. Use - for standard input."
         };
         var voters = new Option<int>("--voters")
         {
-            Description = "How many voters there are to be: the primary and its synchronous standbys.",
+            Description = "The number of nodes with the role Voter: the primary and its synchronous candidates.",
             DefaultValueFactory = _ => new RoleRequest().Voters
         };
         var standBys = new Option<int>("--standbys")
         {
-            Description = "How many asynchronous standbys there are to be besides.",
+            Description = "The number of additional asynchronous standbys (role StandBy).",
             DefaultValueFactory = _ => new RoleRequest().StandBys
         };
         var mode = new Option<RoleMode>("--mode")
         {
-            Description = "A voter that is offline and that nobody can replace stays (Strict) or is dropped (Relaxed)."
+            Description = "Whether an offline Voter that no node can replace keeps its role (Strict, the default) or loses it (Relaxed)."
         };
         var handover = new Option<string?>("--handover")
         {
-            Description = "Show how this node would hand over what it does, so that it can be stopped."
+            Description = "Show the role changes that would drain this node."
         };
         var steps = new Option<int>("--max-steps")
         {
-            Description = "Most changes of the plan.",
+            Description = "The maximum number of role changes.",
             DefaultValueFactory = _ => new RoleRequest().MaxSteps
         };
-        var plan = new Command("plan", "Shows which members should vote, stream and be spare, and why. Asks nobody and changes nothing.")
+        var plan = new Command(
+            "plan", "Calculates which nodes should be synchronous candidates, asynchronous standbys or spares. Works offline.")
         {
             file, voters, standBys, mode, handover, steps
         };
@@ -54,18 +55,19 @@ internal static class RolesCommand
             Print(OfflineRolePlan.Plan(members, request, parsed.GetValue(handover)), parsed.GetValue(ConfigurationOptions.Json));
             return ExitCodes.Done;
         });
-        return new Command("roles", "Looks at the roles of a cluster's members, and adjusts them.") { plan, Adjust() };
+        return new Command("roles", "Plans and adjusts the nodes' replication roles.") { plan, Adjust() };
     }
 
     private static Command Adjust()
     {
         var steps =
-            new Option<int>("--max-steps") { Description = "Most changes; 0 for as many as the leader makes by itself in one round." };
-        var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print the leader's plan; change nothing." };
-        var adjust = new Command("adjust", "Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval.")
+            new Option<int>("--max-steps")
+            {
+                Description = "The maximum number of role changes. Default: as many as in one automatic adjustment."
+            };
+        var adjust = new Command("adjust", "Adjusts the replication roles now, instead of at the next roles.adjustment_interval.")
         {
-            steps, reason, dryRun
+            steps, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes,
         };
         adjust.SetAction(async (parsed, cancellationToken) =>
         {
@@ -73,8 +75,8 @@ internal static class RolesCommand
             var request = new RoleAdjustmentRequest
             {
                 MaxSteps = parsed.GetValue(steps),
-                PlanOnly = parsed.GetValue(dryRun),
-                Why = parsed.GetValue(reason)!,
+                PlanOnly = parsed.GetValue(OperationCommand.DryRun),
+                Why = parsed.GetValue(OperationCommand.Why)!,
                 Actor = Caller.Name
             };
             Print(await cluster.AdjustRolesAsync(request, cancellationToken), parsed.GetValue(ConfigurationOptions.Json));
@@ -98,7 +100,7 @@ internal static class RolesCommand
 
         if (plan.Changes.Count == 0)
         {
-            Console.Out.WriteLine("nothing is to be done");
+            Console.Out.WriteLine("no role changes are needed");
         }
         else
         {

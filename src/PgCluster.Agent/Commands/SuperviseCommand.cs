@@ -8,9 +8,9 @@ internal static class SuperviseCommand
 {
     public static Command Create()
     {
-        var node = new Option<string>("--node") { Description = "Name of the node this machine is.", Required = true };
+        var node = new Option<string>("--node") { Description = "The name of this host's node.", Required = true };
         return DaemonCommand.Create(
-            new Command("supervise", "Runs the agent of one PostgreSQL node.") { node },
+            new Command("supervise", "Runs the agent, which starts, stops and monitors one PostgreSQL server.") { node },
             (parsed, loaded, rehearses, cancellationToken) =>
             {
                 var name = parsed.GetRequiredValue(node);

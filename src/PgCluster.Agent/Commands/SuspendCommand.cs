@@ -8,12 +8,12 @@ internal static class SuspendCommand
 {
     public static Command Create()
     {
-        var length = DurationOption.Create("--for", "For how long, for example 30m; it ends by itself then.");
+        var length = DurationOption.Create("--for", "How long maintenance mode lasts, such as 30m. At most 7 days.");
         length.Required = true;
-        var why = new Option<string>("--why") { Description = "Why; others are told.", Required = true };
-        var force = new Option<bool>("--force") { Description = "Take the place of a suspension that somebody else has asked for." };
+        var why = OperationCommand.WhyOption(null);
+        var force = new Option<bool>("--force") { Description = "Replace a suspension that another operator requested." };
         var command = new Command(
-            "suspend", "Keeps a lost primary from being replaced without a person, for a while.") { length, why, force };
+            "suspend", "Disables automatic failover for a set time (maintenance mode).") { length, why, force };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -29,8 +29,8 @@ internal static class SuspendCommand
 
     public static Command CreateResume()
     {
-        var force = new Option<bool>("--force") { Description = "End a suspension that somebody else has asked for." };
-        var command = new Command("resume", "Ends a suspension early.") { force };
+        var force = new Option<bool>("--force") { Description = "End a suspension that another operator requested." };
+        var command = new Command("resume", "Ends maintenance mode and enables automatic failover again.") { force };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

@@ -8,28 +8,34 @@ namespace PgCluster.Agent.Commands;
 internal static class SwitchoverCommand
 {
     private static readonly Option<string> _source =
-        new("--source") { Description = "libpq URI of the database the application came from.", Required = true, Recursive = true };
+        new("--source") { Description = "The libpq URI of the source database.", Required = true, Recursive = true };
     private static readonly Option<string> _target =
-        new("--target") { Description = "libpq URI of the database it goes to.", Required = true, Recursive = true };
+        new("--target") { Description = "The libpq URI of the target database.", Required = true, Recursive = true };
     private static readonly Option<TimeSpan?> _helloWindow = Limit(
-        "--hello-window", "How long nodes of the application may take to answer.");
-    private static readonly Option<TimeSpan?> _lockTimeout = Limit("--lock-timeout", "How long to wait for writers when they are stopped.");
+        "--hello-window", "How long to wait for the application's instances to respond.");
+    private static readonly Option<TimeSpan?> _lockTimeout = Limit(
+        "--lock-timeout", "How long to wait for running write transactions at the cutover.");
     private static readonly Option<TimeSpan?> _leaderTimeout = Limit(
-        "--leader-timeout", "After this time without a word from a run its nodes call it off.");
+        "--leader-timeout", "How long the application's instances wait for a silent move before they cancel it.");
 
     private static readonly Option<string[]> _schemas =
-        new("--schema") { Description = "Only these schemas; else all.", DefaultValueFactory = _ => [] };
+        new("--schema") { Description = "Include only this schema. Can be repeated. Default: all schemas.", DefaultValueFactory = _ => [] };
     private static readonly Option<string[]> _excluded =
-        new("--exclude-table") { Description = "Tables to leave out, as schema.table with * and ?.", DefaultValueFactory = _ => [] };
+        new("--exclude-table")
+        {
+            Description = "Exclude tables that match schema.table, with * and ? as wildcards. Can be repeated.",
+            DefaultValueFactory = _ => []
+        };
 
     private static readonly Option<bool> _noOwner =
-        new("--no-owner") { Description = "On the target, every object belongs to the role of --target." };
+        new("--no-owner") { Description = "The SQL role in --target owns all objects on the target." };
 
-    public static Command Create() => new("switchover", "Moves an application from one database to another, and back.")
-    {
-        _source, _target, _helloWindow, _lockTimeout, _leaderTimeout,
-        Define(), Start(), Status(), Stop(), Reset(), Complete(), Compare(), Log(),
-    };
+    public static Command Create() =>
+        new("switchover", "Moves an application to another database (a database move). To change the primary, use failover.")
+        {
+            _source, _target, _helloWindow, _lockTimeout, _leaderTimeout,
+            Define(), Start(), Status(), Stop(), Reset(), Complete(), Compare(), Log(),
+        };
 
     private static Option<TimeSpan?> Limit(string name, string description)
     {
@@ -53,25 +59,31 @@ internal static class SwitchoverCommand
 
     private static Command Define()
     {
-        var engine = new Option<SwitchoverEngine>("--engine") { Description = "How rows are carried." };
-        var stop = new Option<SwitchoverStop>("--stop") { Description = "How clients are held back." };
-        var copySchema = new Option<bool>("--copy-schema") { Description = "Bring the schema over with pg_dump." };
+        var engine = new Option<SwitchoverEngine>("--engine")
+        {
+            Description = "How to replicate rows: by logical replication or by triggers (Changelog). Default: Auto."
+        };
+        var stop =
+            new Option<SwitchoverStop>("--stop") { Description = "How to stop clients' writes during the cutover. Default: Pooler." };
+        var copySchema = new Option<bool>("--copy-schema") { Description = "Copy the schema with pg_dump." };
         var copyRoles =
-            new Option<bool>("--copy-roles") { Description = "Make the roles that the target's server lacks, with their passwords." };
-        var truncate = new Option<bool>("--truncate-target") { Description = "Empty tables of the target that hold rows." };
+            new Option<bool>("--copy-roles") { Description = "Create missing SQL roles on the target server, with their passwords." };
+        var truncate = new Option<bool>("--truncate-target") { Description = "Truncate target tables that contain rows." };
         var verify = new Option<SwitchoverVerify>("--verify")
         {
-            Description = "What is compared before the flip.",
+            Description = "How many rows to compare before the cutover.",
             DefaultValueFactory = _ => SwitchoverVerify.Sample
         };
-        var jobs = new Option<int>("--jobs") { Description = "Tables copied at the same time.", DefaultValueFactory = _ => 2 };
-        var noWayBack = new Option<bool>("--no-way-back") { Description = "Do not replicate from the new database to the old one." };
+        var jobs = new Option<int>("--jobs") { Description = "The number of tables to copy in parallel.", DefaultValueFactory = _ => 2 };
+        var noWayBack =
+            new Option<bool>("--no-way-back") { Description = "Do not set up reverse replication. A rollback is then impossible." };
         var accept = new Option<SwitchoverRisk[]>("--accept")
         {
-            Description = "Checks whose failure does not refuse the move.",
+            Description = "Allow the move even if this check fails. Can be repeated.",
             DefaultValueFactory = _ => []
         };
-        var command = new Command("define", "Prepares both databases and remembers what is to be moved.")
+        var command = new Command(
+            "define", "Prepares both databases for a move and stores its options. With --dry-run, runs the move's checks instead.")
         {
             engine, stop, _schemas, _excluded, copySchema, copyRoles, _noOwner, truncate, verify, jobs, noWayBack, accept,
         };
@@ -111,8 +123,8 @@ internal static class SwitchoverCommand
     private static Command Compare()
     {
         var verify =
-            new Option<SwitchoverVerify>("--verify") { Description = "How much of the rows is compared as well; none by default." };
-        var command = new Command("compare", "Lists what differs between the two databases. The exit code is 1 when something does.")
+            new Option<SwitchoverVerify>("--verify") { Description = "How many rows to compare in addition to the schema. Default: None." };
+        var command = new Command("compare", "Lists the differences between the two databases. Exits with code 1 if there are any.")
         {
             _schemas, _excluded, _noOwner, verify,
         };
@@ -142,8 +154,8 @@ internal static class SwitchoverCommand
 
     private static Command Start()
     {
-        var rollback = new Option<bool>("--rollback") { Description = "Take the way back." };
-        var command = new Command("start", "Moves the application, or goes on with a run that was interrupted.")
+        var rollback = new Option<bool>("--rollback") { Description = "Move the application back to the previous database." };
+        var command = new Command("start", "Copies the rows and cuts over to the target, or continues an interrupted move.")
         {
             rollback, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes,
         };
@@ -161,36 +173,39 @@ internal static class SwitchoverCommand
                 Question = $"Move the application from {move.Plan.From} to {move.Plan.To}?",
                 ShowJson = (report, gap) => Output.Json(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput),
                 Summary = report =>
-                    $"{report.Outcome}: {report.NewPrimary ?? "it is not known which database"} is in charge; "
-                        + $"{report.DurationSeconds:0.000} s in all, writes stood still for {report.PausedSeconds ?? 0:0.000} s.",
+                    $"{report.Outcome}: the active database is {report.NewPrimary ?? "unknown"}; "
+                        + $"{report.DurationSeconds:0.000} s in total, writes were paused for {report.PausedSeconds ?? 0:0.000} s.",
             }.RunAsync(cancellationToken);
         });
         return command;
     }
 
     private static Command Status() =>
-        Simple("status", "Shows where it stands.", (switchover, cancellationToken) => switchover.GetStatusAsync(cancellationToken));
+        Simple("status", "Shows the state of the move.", (switchover, cancellationToken) => switchover.GetStatusAsync(cancellationToken));
 
     private static Command Complete() => Simple(
-        "complete", "Ends the way back: the old database is left as it is.",
+        "complete", "Stops reverse replication. The old database is kept, and a rollback is no longer possible.",
         (switchover, cancellationToken) => switchover.CompleteAsync(cancellationToken));
 
     private static Command Reset() =>
-        Simple("reset", "Undoes an interrupted move and empties the target.", async (switchover, cancellationToken) =>
-        {
-            await switchover.ResetAsync(cancellationToken);
-            return await switchover.GetStatusAsync(cancellationToken);
-        });
+        Simple(
+            "reset", "Cancels a move before its cutover. Empties the target's tables, or drops them after --copy-schema.",
+            async (switchover, cancellationToken) =>
+            {
+                await switchover.ResetAsync(cancellationToken);
+                return await switchover.GetStatusAsync(cancellationToken);
+            });
 
     private static Command Stop()
     {
-        var reason =
-            new Option<string>("--reason") { Description = "Why, for the log.", DefaultValueFactory = _ => $"stopped by {Caller.Name}" };
-        var command = new Command("stop", "Calls off a run; the database in charge stays in charge.") { reason };
+        var reason = OperationCommand.Why;
+        var command = new Command(
+            "stop", "Cancels a running move. The active database does not change, and copied rows are kept.") { reason };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var switchover = Open(parsed);
-            await switchover.StopAsync(parsed.GetValue(reason)!, cancellationToken);
+            await switchover.StopAsync(
+                parsed.GetValue(reason) is { Length: > 0 } why ? why : $"stopped by {Caller.Name}", cancellationToken);
             return ExitCodes.Done;
         });
         return command;
@@ -198,7 +213,7 @@ internal static class SwitchoverCommand
 
     private static Command Log()
     {
-        var command = new Command("log", "Prints what the nodes told each other.");
+        var command = new Command("log", "Prints the messages between the move and the application's instances.");
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var switchover = Open(parsed);
@@ -243,12 +258,12 @@ internal static class SwitchoverCommand
 
         Output.Table(["", "Detail"],
         [
-            ["In charge", status.InCharge],
+            ["Active", status.InCharge],
             ["State", status.State.ToString()],
             ["Source", $"{status.SourceUri} (PostgreSQL {status.SourceVersion}, {status.SourcePointer})"],
             ["Target", $"{status.TargetUri} (PostgreSQL {status.TargetVersion}, {status.TargetPointer})"],
             ["Engine", status.Engine.ToString()],
-            ["Way back", status.WayBack ? "open" : "none"],
+            ["Rollback", status.WayBack ? "available" : "not available"],
             ["Lag", status.Lag?.ToString(CultureInfo.InvariantCulture) ?? ""],
             ["Nodes", status.Nodes.Count.ToString(CultureInfo.InvariantCulture)],
             ["Status", status.Progress?.ToString() ?? status.LastStatus],

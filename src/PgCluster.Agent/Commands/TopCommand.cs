@@ -8,16 +8,19 @@ internal static class TopCommand
 {
     public static Command Create()
     {
-        var once = new Option<bool>("--once") { Description = "Print the topology once as plain text, as when the output is redirected." };
-        var interval = DurationOption.Create("--interval", "Time between two looks; 2s when not given.");
+        var once = new Option<bool>("--once")
+        {
+            Description = "Print the topology once as plain text. This is the default when output is redirected."
+        };
+        var interval = DurationOption.Create("--interval", "The refresh interval. Default: 2s.");
         var command = new Command(
-            "top", "Shows nodes, lag, poolers and events live, until q is pressed. Changes nothing.") { once, interval };
+            "top", "Shows a live view of nodes, lag, poolers and events. Press q to quit.") { once, interval };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 throw new PgClusterException(
-                    Reason.InvalidArgument, "'top' prints no JSON: give --json to 'nodes', 'poolers' or 'watch --all'.");
+                    Reason.InvalidArgument, "'top' has no JSON output; use --json with 'nodes', 'poolers' or 'watch --all'");
             }
 
             await using var cluster = ConfigurationOptions.Open(parsed);

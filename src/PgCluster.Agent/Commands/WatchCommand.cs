@@ -9,9 +9,9 @@ internal static class WatchCommand
 {
     public static Command Create()
     {
-        var all = new Option<bool>("--all") { Description = "Print everything that happens to the cluster, not only to its primary." };
+        var all = new Option<bool>("--all") { Description = "Print all cluster events, not only changes of the primary." };
         var command = new Command(
-            "watch", "Prints the primary now and whenever it changes, and when two nodes accept writes, until it is stopped.") { all };
+            "watch", "Prints the current primary, then every change of the primary and any split brain, until interrupted.") { all };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -44,7 +44,7 @@ internal static class WatchCommand
             {
                 Console.Out.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{change.ObservedAt:HH:mm:ss.fff}  {change.Kind,-8} {change.Primary ?? "nobody"} {change.Host}:{change.Port} "
+                    $"{change.ObservedAt:HH:mm:ss.fff}  {change.Kind,-8} {change.Primary ?? "(none)"} {change.Host}:{change.Port} "
                         + $"(revision {change.Revision}){(change.Evidence.Length > 0 ? ": " : "")}{change.Evidence}"));
             }
         }

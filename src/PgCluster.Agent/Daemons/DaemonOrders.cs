@@ -94,6 +94,6 @@ internal sealed partial class DaemonOrders(OwnRecord own, DaemonDirectory direct
         }
     }
 
-    [LoggerMessage(5221, LogLevel.Error, "An order was not carried out: {Why}")]
+    [LoggerMessage(5221, LogLevel.Error, "Refused the request to upgrade or stop this daemon: {Why}")]
     private static partial void LogRefused(ILogger logger, string why);
 }

@@ -40,12 +40,12 @@ internal sealed class DaemonReload(DaemonDirectory directory, TimeProvider time)
 
             if (successor is { State: DaemonState.Failed })
             {
-                throw Error(Reason.RolledBack, daemon, $"the new process did not take over: {successor.Error}");
+                throw Error(Reason.RolledBack, daemon, $"the new process failed to replace the daemon: {successor.Error}");
             }
 
             if (successor is null && !wasRunning)
             {
-                throw Error(Reason.AgentUnreachable, daemon, "it exited before a new process took over; see its log");
+                throw Error(Reason.AgentUnreachable, daemon, "the daemon exited before a new process replaced it; see the daemon's log");
             }
 
             if (records.FirstOrDefault(d => d.Pid == pid)?.Error is { } refusal && refusal != daemon.Error)
@@ -56,15 +56,17 @@ internal sealed class DaemonReload(DaemonDirectory directory, TimeProvider time)
             await Task.Delay(PollInterval, time, cancellationToken);
         }
 
-        throw Error(Reason.StepTimeout, daemon, $"no new process has taken over within {DurationText.Format(timeout)}; see its log");
+        throw Error(
+            Reason.StepTimeout, daemon, $"no new process replaced the daemon within {DurationText.Format(timeout)}; see the daemon's log");
     }
 
     private ClusterDaemon Find(IReadOnlyList<ClusterDaemon> records, int pid)
     {
         var daemon = records.FirstOrDefault(d => d.Pid == pid) ?? throw new PgClusterException(
             Reason.InvalidArgument,
-            string.Create(CultureInfo.InvariantCulture, $"process {pid} has no record in agent.handoff_directory; ")
-            + "use the daemon's user and configuration, or restart the daemon if cluster.name or that directory has changed");
+            string.Create(CultureInfo.InvariantCulture, $"process {pid} is not registered in agent.handoff_directory; ")
+                + "run this command with the daemon's user and configuration, "
+                + "or restart the daemon if cluster.name or that directory has changed");
         if (DaemonOrderRule.Refusal(daemon, DaemonOrderKind.Upgrade) is { } refusal)
         {
             throw refusal;
@@ -73,11 +75,12 @@ internal sealed class DaemonReload(DaemonDirectory directory, TimeProvider time)
         // The daemon could not read an order that another user wrote.
         if (OsAccount.OwnerOf(directory.Of(daemon.Name)) != OsAccount.CurrentUserId)
         {
-            throw Error(Reason.AccessDenied, daemon, "it runs as another user; run this command as that user, or use systemctl reload");
+            throw Error(
+                Reason.AccessDenied, daemon, "the daemon runs as another user; run this command as that user, or use systemctl reload");
         }
 
         return records.Any(d => d.Name == daemon.Name && d.State == DaemonState.Starting)
-            ? throw Error(Reason.LockHeld, daemon, "another process is already starting to replace it")
+            ? throw Error(Reason.LockHeld, daemon, "another process is already starting to replace the daemon")
             : daemon;
     }
 

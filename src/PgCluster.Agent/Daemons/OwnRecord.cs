@@ -80,7 +80,7 @@ internal sealed partial class OwnRecord : IDisposable
     public void Dispose()
     {
         _timer.Dispose();
-        Fail("it ended before it was ready; its log says why");
+        Fail("the process exited before it was ready; see the daemon's log");
     }
 
     private void Count()
@@ -109,6 +109,6 @@ internal sealed partial class OwnRecord : IDisposable
         }
     }
 
-    [LoggerMessage(5201, LogLevel.Warning, "What this daemon is could not be written down for others: {Error}")]
+    [LoggerMessage(5201, LogLevel.Warning, "Could not write this daemon's status file in agent.handoff_directory: {Error}")]
     private static partial void LogNotWritten(ILogger logger, string error);
 }

@@ -8,7 +8,7 @@ namespace PgCluster.Agent.Daemons;
 internal static class StatusLine
 {
     public static string Of(PostgresStatus server, ClusterConfig config, bool isSuspended, bool storeAnswers) =>
-        Server(server, config) + (isSuspended ? "; out of service" : "") + (storeAnswers ? "" : "; etcd does not answer");
+        Server(server, config) + (isSuspended ? "; out of service" : "") + (storeAnswers ? "" : "; etcd is not responding");
 
     private static string Server(PostgresStatus server, ClusterConfig config) => server switch
     {

@@ -24,11 +24,11 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
     {
         lock (_sync)
         {
-            // One that has said how it ended may still be at ending.
+            // A successor that has recorded its result may not have exited yet.
             if (_started != 0 && directory.Find(own.Now.Name, _started) is not { State: DaemonState.Failed or DaemonState.Rehearsed })
             {
                 throw new PgClusterException(Reason.LockHeld, string.Create(
-                    CultureInfo.InvariantCulture, $"pid {_started} is about to replace it already")) { Target = own.Now.Name };
+                    CultureInfo.InvariantCulture, $"process {_started} is already replacing this daemon")) { Target = own.Now.Name };
             }
 
             // A session of its own: what ends with this process's does not end with it.
@@ -48,7 +48,7 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
             catch (System.ComponentModel.Win32Exception e)
             {
                 throw new PgClusterException(
-                    Reason.MissingProgram, $"setsid, which starts {OwnProgram.Path}, cannot be started: {e.Message}",
+                    Reason.MissingProgram, $"could not run setsid to start {OwnProgram.Path}: {e.Message}",
                     e) { Target = own.Now.Name };
             }
 
@@ -76,7 +76,7 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
 
             var why = string.Create(
                 CultureInfo.InvariantCulture,
-                $"it ended with {process.ExitCode} before it was ready; its log, which is this daemon's, says why");
+                $"the new process exited with code {process.ExitCode} before it was ready; see the daemon's log");
             LogFailed(logger, process.Id, why);
             try
             {
@@ -99,9 +99,9 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
         }
     }
 
-    [LoggerMessage(5211, LogLevel.Information, "Started pid {Pid} to replace this process: {Program}")]
+    [LoggerMessage(5211, LogLevel.Information, "Started {Program} as process {Pid} to replace this daemon")]
     private static partial void LogStarted(ILogger logger, int pid, string program);
 
-    [LoggerMessage(5212, LogLevel.Error, "Pid {Pid}, started to replace this process, did not: {Why}")]
+    [LoggerMessage(5212, LogLevel.Error, "Process {Pid} failed to replace this daemon: {Why}")]
     private static partial void LogFailed(ILogger logger, int pid, string why);
 }

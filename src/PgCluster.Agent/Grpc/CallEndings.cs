@@ -86,13 +86,14 @@ internal sealed partial class CallEndings(
         // A handler that was interrupted throws what it likes; the interruption is what happened.
         _ when !context.CancellationToken.IsCancellationRequested => null,
         _ when replacement.IsCancellationRequested =>
-            new RpcException(new Status(StatusCode.Unavailable, "The process was replaced: call again, the next one answers.")),
+            new RpcException(new Status(StatusCode.Unavailable, "The daemon was replaced by a new process. Retry the call.")),
         _ when stopping.IsCancellationRequested => new RpcException(new Status(StatusCode.Unavailable, "The server is stopping.")),
-        _ => new RpcException(new Status(StatusCode.Cancelled, "The client is gone.")),
+        _ => new RpcException(new Status(StatusCode.Cancelled, "The client cancelled the call or disconnected.")),
     };
 
     [LoggerMessage(
-        EventId = 7103, EventName = "grpc.call.failed", Level = LogLevel.Information, Message = "{Method} from {Peer}: {Status}: {Detail}")]
+        EventId = 7103, EventName = "grpc.call.failed", Level = LogLevel.Information,
+        Message = "Call {Method} from {Peer} failed with {Status}: {Detail}")]
     private partial void LogFailed(string method, string peer, StatusCode status, string detail);
 
     [LoggerMessage(
@@ -101,6 +102,6 @@ internal sealed partial class CallEndings(
 
     [LoggerMessage(
         EventId = 7104, EventName = "grpc.handler.fault", Level = LogLevel.Error,
-        Message = "{Method} from {Peer}: the handler failed while its call was cut off")]
+        Message = "The handler of {Method} from {Peer} failed while the call was being cancelled")]
     private partial void LogDefect(Exception exception, string method, string peer);
 }

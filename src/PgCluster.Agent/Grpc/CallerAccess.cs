@@ -37,7 +37,7 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
         {
             throw new PgClusterException(
                 Reason.NotPermitted,
-                $"{address} may not call {method}: that is for the addresses in agent.pgcm_clients of this agent's configuration.");
+                $"{address} may not call {method}: the address is not listed in agent.pgcm_clients on this agent");
         }
 
         // Elsewhere only this machine can call without a certificate.
@@ -47,18 +47,18 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
         {
             throw new PgClusterException(
                 Reason.NotPermitted,
-                $"The certificate of '{names[0]}' may not call {method}: that is for the cluster's hosts"
-                    + (needed == CallerRole.Operator ? ", and for the names in tls.operators of its configuration." : "."));
+                $"the certificate of '{names[0]}' may not call {method}: the call requires the certificate of a cluster host"
+                    + (needed == CallerRole.Operator ? " or of a name in tls.operators" : ""));
         }
 
         if (CertificateRoles.Changes(method))
         {
-            var (who, peer) = (names?[0] ?? "somebody without a certificate", CallEndings.Caller(context));
+            var (who, peer) = (names?[0] ?? "a client without a certificate", CallEndings.Caller(context));
             LogChange(method, who, peer);
         }
     }
 
     [LoggerMessage(
-        EventId = 7105, EventName = "grpc.call.changes", Level = LogLevel.Information, Message = "{Method} by {Who} from {Peer}")]
+        EventId = 7105, EventName = "grpc.call.changes", Level = LogLevel.Information, Message = "Call {Method} by {Who} from {Peer}")]
     private partial void LogChange(string method, string who, string peer);
 }

@@ -69,8 +69,8 @@ internal static class GrpcListener
             ? addresses
             : throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"the agent cannot listen on '{host}' without TLS: whoever reaches that address could command this node. "
-                + "Configure CA, certificate and key, or listen on 127.0.0.1.")
+                $"the agent cannot listen on '{host}' without TLS, because any client that reaches the address could control this node; "
+                    + "set tls.ca_file, tls.cert_file and tls.key_file, or listen on 127.0.0.1")
             {
                 Target = host,
             };
@@ -142,7 +142,7 @@ internal static class GrpcListener
     }
 
     private static PgClusterException Unknown(string host, Exception? inner) =>
-        new(Reason.InvalidConfiguration, $"the agent cannot listen on '{host}': no address is known by that name.", inner)
+        new(Reason.InvalidConfiguration, $"the agent cannot listen on '{host}': the host name could not be resolved", inner)
         {
             Target = host
         };

@@ -34,7 +34,7 @@ internal sealed partial class AgentStop(
             return;
         }
 
-        _shutdownReason = cause == StopCause.HostShutdown ? "its host shuts down" : $"{PackagedUnit} was stopped";
+        _shutdownReason = cause == StopCause.HostShutdown ? "its host is shutting down" : $"{PackagedUnit} was stopped";
         ServiceManager.ExtendTimeout(ShutdownTimeout);
         LogShuttingDown(_shutdownReason);
         if (config.Agent.HandoverOnStop || (config.Failover.Mode == FailoverMode.Automatic && !node.IsClusterSuspended))
@@ -77,16 +77,17 @@ internal sealed partial class AgentStop(
         }
     }
 
-    [LoggerMessage(5060, LogLevel.Information, "The node shuts down because {Why}")]
+    [LoggerMessage(5060, LogLevel.Information, "Shutting down the node because {Why}")]
     private partial void LogShuttingDown(string why);
 
-    [LoggerMessage(5061, LogLevel.Information, "PostgreSQL is stopped")]
+    [LoggerMessage(5061, LogLevel.Information, "Stopped PostgreSQL")]
     private partial void LogStopped();
 
-    [LoggerMessage(5062, LogLevel.Warning, "The shutdown of the node is incomplete: {Error}")]
+    [LoggerMessage(5062, LogLevel.Warning, "The shutdown of the node did not complete: {Error}")]
     private partial void LogIncomplete(string error);
 
     [LoggerMessage(5063, LogLevel.Warning,
-        "The agent cannot tell a shutdown from a restart, and leaves PostgreSQL running. Check that dbus is installed: {Error}")]
+        "Leaving PostgreSQL running, because the agent could not ask systemd whether this is a shutdown or a restart. "
+            + "Check that dbus is installed: {Error}")]
     private partial void LogCauseUnknown(string error);
 }

@@ -89,7 +89,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     {
         if (rehearses && config.Agent.HandoffDirectory.Length == 0)
         {
-            throw new PgClusterException(Reason.InvalidConfiguration, "agent.handoff_directory is empty: there is nothing to rehearse");
+            throw new PgClusterException(
+                Reason.InvalidConfiguration, "an in-place upgrade cannot be tested, because agent.handoff_directory is not set");
         }
 
         var handoff = new DaemonHandoff(config, daemon, rehearses, time, logger);
@@ -124,7 +125,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
                     throw Unusable(handoff.Directory.Of(daemon), e);
                 case HandoffException:
                     throw new PgClusterException(
-                        Reason.PlanStale, $"nothing was taken over from the process that runs as {daemon}: {e.Message}",
+                        Reason.PlanStale, $"the handoff from the running {daemon} process failed: {e.Message}",
                         e) { Target = daemon };
                 default:
                     throw;
@@ -144,7 +145,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
         catch (HandoffException e)
         {
-            Record.Fail($"it cannot listen on {endPoint}: {e.Message}");
+            Record.Fail($"could not listen on {endPoint}: {e.Message}");
             throw new PgClusterException(
                 Reason.InvalidConfiguration, $"the agent cannot listen on {endPoint}: {e.Message}", e) { Target = endPoint.ToString() };
         }
@@ -201,8 +202,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
         catch (HandoffException e)
         {
-            Record.Fail($"it does not take over: {e.Message}");
-            throw new PgClusterException(Reason.PlanStale, $"this process does not take over: {e.Message}", e);
+            Record.Fail($"the handoff failed: {e.Message}");
+            throw new PgClusterException(Reason.PlanStale, $"the handoff to this process failed: {e.Message}", e);
         }
     }
 
@@ -227,8 +228,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
             }
             catch (OperationCanceledException)
             {
-                // Nobody leads while this is waited for.
-                attempt.Refuse("a pause of one of its poolers has begun and is not reached yet, or is being ended");
+                // The cluster has no active leader during this wait, so it is short.
+                attempt.Refuse("one of the daemon's poolers is being paused or resumed");
             }
         }
 
@@ -303,7 +304,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
                 var mode = System.IO.Directory.CreateDirectory(directory, Private).UnixFileMode;
                 if (OsAccount.OwnerOf(directory) is var owner and not 0 && owner != OsAccount.CurrentUserId)
                 {
-                    throw new IOException($"it belongs to user {owner}; run the daemon as that user, or remove the directory");
+                    throw new IOException($"the directory is owned by user {owner}; run the daemon as that user, or remove the directory");
                 }
 
                 if (mode.HasFlag(UnixFileMode.OtherWrite))
@@ -335,7 +336,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     }
 
     private static PgClusterException Unusable(string directory, Exception e) =>
-        new(Reason.InvalidConfiguration, $"agent.handoff_directory: {directory} cannot be used: {e.Message}", e) { Target = directory };
+        new(Reason.InvalidConfiguration, $"could not use agent.handoff_directory {directory}: {e.Message}", e) { Target = directory };
 
     private async Task RestAsync(CancellationToken cancellationToken)
     {
@@ -348,8 +349,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         {
             throw new HandoffRefusedException(string.Create(
                 CultureInfo.InvariantCulture,
-                $"it was not at rest within {ToRest.TotalSeconds:0} s: a request is still running, what it has begun is not finished, "
-                    + $"or it leads and etcd does not answer"));
+                $"the daemon did not become idle within {ToRest.TotalSeconds:0} s: a request or a job is still running, "
+                    + $"or the node is the leader and etcd is not responding"));
         }
     }
 

@@ -342,10 +342,10 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         }
     }
 
-    [LoggerMessage(5022, LogLevel.Information, "Accepts connections")]
+    [LoggerMessage(5022, LogLevel.Information, "Accepting connections")]
     private partial void LogAccepts();
 
-    [LoggerMessage(5023, LogLevel.Information, "Accepts no connections any more: whoever connects waits for the next process")]
+    [LoggerMessage(5023, LogLevel.Information, "Stopped accepting connections; new connections wait for the successor process")]
     private partial void LogStoppedAccepting();
 
     /// <summary>Kestrel uses the descriptor and leaves it open: the socket that it belongs to has to live as long.</summary>
@@ -366,8 +366,8 @@ internal sealed partial class DaemonServer : IAsyncDisposable
 
     [LoggerMessage(
         5024, LogLevel.Warning,
-        "Connections are refused, one from {Address}: a listener takes {Most}, and {MostOfOne} of one address. "
-            + "Let a packet filter allow known hosts only")]
+        "Refused a connection from {Address}: a listener accepts at most {Most} connections, and {MostOfOne} per address. "
+            + "Restrict the port to known hosts with a firewall")]
     private static partial void LogRefused(ILogger logger, IPAddress address, int most, int mostOfOne);
 }
 

@@ -28,19 +28,20 @@ internal sealed record HandedState(IReadOnlyDictionary<string, KeptPause> Pauses
         if (snapshot is not { Version: <= Version })
         {
             throw new HandoffRefusedException(
-                $"pgcluster {ProductVersion.Text} cannot go on from the state of {applicationVersion ?? "an unknown version"} "
-                    + $"({(snapshot is null ? "none" : $"form {snapshot.Version}")}, this one reads {Version}): "
-                    + $"stop that one before this one is started");
+                $"pgcluster {ProductVersion.Text} cannot read the handoff state of {applicationVersion ?? "an unknown version"} "
+                    + $"({(snapshot is null ? "no state was sent" : $"format {snapshot.Version}")}; "
+                    + $"this version reads up to format {Version}); "
+                    + $"stop the running daemon, then start this version");
         }
 
         try
         {
             return JsonSerializer.Deserialize(snapshot.Content.Span, DaemonJson.Default.HandedState)
-                ?? throw new JsonException("it is null");
+                ?? throw new JsonException("the state is null");
         }
         catch (JsonException e)
         {
-            throw new HandoffRefusedException($"the state of the running process cannot be read: {e.Message}");
+            throw new HandoffRefusedException($"could not read the handoff state of the running daemon: {e.Message}");
         }
     }
 }

@@ -152,21 +152,25 @@ internal sealed partial class NativeNodeHost(
         }
     }
 
-    [LoggerMessage(5001, LogLevel.Warning, "{Node} was removed from the cluster by {By}: its server is left alone until it is added again")]
+    [LoggerMessage(
+        5001, LogLevel.Warning,
+        "Node {Node} was removed from the cluster by {By}. The agent does not manage PostgreSQL until the node is added again")]
     private static partial void LogRemoved(ILogger logger, string node, string by);
 
-    [LoggerMessage(5002, LogLevel.Warning, "No node is named {Node}, there are {Nodes}: waiting until it is added (Add-PgClusterNode)")]
+    [LoggerMessage(
+        5002, LogLevel.Warning,
+        "Node {Node} is not a member of the cluster (members: {Nodes}). Waiting until it is added with Add-PgClusterNode")]
     private static partial void LogNoMember(ILogger logger, string node, string nodes);
 
-    [LoggerMessage(5004, LogLevel.Error, "The server could not be stopped: {Error}")]
+    [LoggerMessage(5004, LogLevel.Error, "Could not stop PostgreSQL: {Error}")]
     private static partial void LogNotStopped(ILogger logger, string error);
 
-    [LoggerMessage(5003, LogLevel.Warning, "The cluster's nodes are those of the file until etcd answers: {Error}")]
+    [LoggerMessage(5003, LogLevel.Warning, "Using the node list of the configuration file until etcd responds: {Error}")]
     private static partial void LogNotRead(ILogger logger, string error);
 
     [LoggerMessage(
         5005, LogLevel.Warning,
-        "etcd names data_directory '{Data}' and log_file '{Log}'; this agent takes '{OwnData}' and '{OwnLog}'. To change them, "
-            + "change its configuration file")]
+        "Ignoring data_directory '{Data}' and log_file '{Log}' from etcd. "
+            + "The agent uses '{OwnData}' and '{OwnLog}'; to change them, edit its configuration file")]
     private static partial void LogOwnPaths(ILogger logger, string data, string log, string ownData, string ownLog);
 }

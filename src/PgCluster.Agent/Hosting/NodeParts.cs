@@ -38,7 +38,8 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         if (self.DataDirectory.Length == 0)
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, $"node {self.Name} has no data_directory; its agent needs one") { Target = self.Name };
+                Reason.InvalidConfiguration,
+                $"node {self.Name} has no data_directory; set it in the node's [[nodes]] entry") { Target = self.Name };
         }
 
         var options = Options(config, self);

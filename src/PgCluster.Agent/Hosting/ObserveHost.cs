@@ -21,8 +21,8 @@ internal static class ObserveHost
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration,
-                $"{unusable.Option} cannot be used: {unusable.Problem} Certificate and key have to belong together, "
-                    + $"and to the user {Environment.UserName}: chown them, and leave the key at mode 0600.");
+                $"could not use {unusable.Option}: {unusable.Problem.TrimEnd('.')}; check that the certificate matches the key, "
+                    + $"that the user {Environment.UserName} owns both files, and that the key has mode 0600");
         }
 
         var time = TimeProvider.System;

@@ -55,9 +55,9 @@ internal sealed partial class OpenStreams(
 
     [LoggerMessage(
         5020, LogLevel.Information,
-        "Streams that go on here for at most {Seconds:0.#} s: {Count}; whoever calls now is served by the next process")]
+        "Serving {Count} open streams for at most {Seconds:0.#} s more; the successor process serves new calls")]
     private partial void LogGoOn(int count, double seconds);
 
-    [LoggerMessage(5021, LogLevel.Information, "Streams that are told to end after {Seconds:0.#} s: {Count}")]
+    [LoggerMessage(5021, LogLevel.Information, "Closing {Count} streams that are still open after {Seconds:0.#} s")]
     private partial void LogEnded(double seconds, int count);
 }

@@ -18,7 +18,7 @@ internal static class ProxyHost
         var config = loaded.Config;
         var pooler = config.Poolers.FirstOrDefault(p => p.Name == poolerName) ?? throw new PgClusterException(
             Reason.PoolerNotFound,
-            $"no pooler is named {poolerName}; the configuration has {string.Join(", ", config.Poolers.Select(p => p.Name))}")
+            $"no pooler is named {poolerName}; the configured poolers are: {string.Join(", ", config.Poolers.Select(p => p.Name))}")
         {
             Target = poolerName
         };

@@ -79,11 +79,11 @@ internal sealed partial class StopHandover
         var report = await handover.RunAsync(null, cancellationToken);
         if (report.Outcome == OperationOutcome.Succeeded)
         {
-            LogHandedOver(_node, report.NewPrimary ?? "nobody", report.DurationSeconds);
+            LogHandedOver(_node, report.NewPrimary ?? "unknown", report.DurationSeconds);
             return null;
         }
 
-        // The cluster is not what it was when the plan was made: somebody else was first, or has gone.
+        // The cluster changed after the plan was created: another operation ran first, or a node went down.
         return Again(
             report.ErrorReason is Reason.LockHeld or Reason.PlanStale or Reason.AgentUnreachable or Reason.PoolerUnreachable,
             report.Error ?? $"{report.Outcome}");
@@ -127,18 +127,18 @@ internal sealed partial class StopHandover
         }
     }
 
-    [LoggerMessage(5010, LogLevel.Information, "{Node} has handed over, {Primary} is the primary; it took {Seconds:0.0} s")]
+    [LoggerMessage(5010, LogLevel.Information, "Drained {Node} in {Seconds:0.0} s; the primary is {Primary}")]
     private partial void LogHandedOver(string node, string primary, double seconds);
 
-    [LoggerMessage(5011, LogLevel.Warning, "{Node} stops without a handover: {Why}")]
+    [LoggerMessage(5011, LogLevel.Warning, "Stopping without draining {Node}: {Why}")]
     private partial void LogKept(string node, string why);
 
-    [LoggerMessage(5012, LogLevel.Information, "{Node} is out of service already: it stops as it is")]
+    [LoggerMessage(5012, LogLevel.Information, "Not draining {Node}, because it is already out of service")]
     private partial void LogLeft(string node);
 
-    [LoggerMessage(5013, LogLevel.Warning, "Whether {Node} has to be put back into service could not be read yet: {Error}")]
+    [LoggerMessage(5013, LogLevel.Warning, "Could not check whether {Node} must be returned to service; retrying: {Error}")]
     private partial void LogNotEnded(string node, string error);
 
-    [LoggerMessage(5014, LogLevel.Information, "{Node} tries its handover again: {Why}")]
+    [LoggerMessage(5014, LogLevel.Information, "Could not drain {Node}; retrying: {Why}")]
     private partial void LogAgain(string node, string why);
 }

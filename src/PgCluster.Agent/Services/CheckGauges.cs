@@ -28,17 +28,17 @@ internal sealed partial class CheckGauges(
     {
         var result = _last is { } last && time.GetElapsedTime(last.StartedAt) < Lifetime ? last : null;
         StartIfDue();
-        text.Gauge("pgcluster_checks_current", "1 when pgcluster_check_status has a recent result of Test-PgCluster.",
+        text.Gauge("pgcluster_checks_current", "1 if pgcluster_check_status is based on a recent run of the checks of Test-PgCluster.",
             result is null ? 0 : 1);
         foreach (var rows in (result?.Checks ?? []).GroupBy(c => c.Name).OrderBy(rows => rows.Key, StringComparer.Ordinal))
         {
-            text.Gauge("pgcluster_check_status", "The worst result of a check of Test-PgCluster: 0 passed, 1 warning, 2 failed.",
+            text.Gauge("pgcluster_check_status", "Worst result of each check of Test-PgCluster: 0 passed, 1 warning, 2 failed.",
                 (int)rows.Max(c => c.Status), "," + PrometheusText.Label("check", rows.Key));
         }
 
         foreach (var member in (result?.Store.Endpoints ?? []).Where(e => e.Size > 0).DistinctBy(e => e.Endpoint))
         {
-            text.Gauge("pgcluster_store_size_bytes", "Size of an etcd member's database.",
+            text.Gauge("pgcluster_store_size_bytes", "Size of an etcd member's database, in bytes.",
                 member.Size, "," + PrometheusText.Label("member", member.Endpoint));
         }
     }
@@ -79,7 +79,7 @@ internal sealed partial class CheckGauges(
         }
     }
 
-    [LoggerMessage(6010, LogLevel.Warning, "The checks for /metrics could not be completed: {Error}")]
+    [LoggerMessage(6010, LogLevel.Warning, "Could not complete the checks for /metrics: {Error}")]
     private partial void LogFailed(string error);
 
     private sealed record Result(IReadOnlyList<PreflightCheck> Checks, StoreHealth Store, long StartedAt);

@@ -9,12 +9,12 @@ internal static class DaemonGauges
 {
     public static void AddProcess(this PrometheusText text, ClusterConfig config)
     {
-        text.Gauge("pgcluster_build_info", "Always 1; the label has the daemon's version.",
+        text.Gauge("pgcluster_build_info", "Always 1. The version label is the daemon's version.",
             1, "," + PrometheusText.Label("version", ProductVersion.Text));
         foreach (var file in CertificateFiles.Read(config))
         {
             text.Gauge("pgcluster_certificate_expiry_timestamp_seconds",
-                "When the certificate in that option's file ends, as Unix time; 0 when it cannot be used.",
+                "Expiry time of the certificate file that the option label names, as Unix time; 0 if the file is unusable.",
                 file.At.ToUnixTimeSeconds(), "," + PrometheusText.Label("option", file.Option));
         }
     }
@@ -23,7 +23,7 @@ internal static class DaemonGauges
     {
         foreach (var pooler in poolers)
         {
-            text.Gauge("pgcluster_pooler_paused", "1 while this process holds a pause of the pooler.",
+            text.Gauge("pgcluster_pooler_paused", "1 while this daemon keeps the pooler paused.",
                 pooler.Keeper.Status.State == PoolerState.Active ? 0 : 1, "," + PrometheusText.Label("pooler", pooler.Config.Name));
         }
     }
@@ -32,12 +32,13 @@ internal static class DaemonGauges
     {
         foreach (var counts in receivers)
         {
-            text.Gauge("pgcluster_notifications_pending", "Events that wait for delivery to a receiver.", counts.Pending, Of(counts));
+            text.Gauge(
+                "pgcluster_notifications_pending", "Number of events queued for delivery to the receiver.", counts.Pending, Of(counts));
         }
 
         foreach (var counts in receivers)
         {
-            text.Counter("pgcluster_notifications_dropped_total", "Events that this agent gave up, for all recipients or for some.",
+            text.Counter("pgcluster_notifications_dropped_total", "Number of events that this agent failed to deliver to all recipients.",
                 counts.Dropped, Of(counts));
         }
 

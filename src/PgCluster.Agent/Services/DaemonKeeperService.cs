@@ -20,11 +20,12 @@ internal sealed class DaemonKeeperService(DaemonHandoff self) : DaemonKeeper.Dae
     public override Task<OrderDaemonResponse> OrderDaemon(OrderDaemonRequest request, ServerCallContext context)
     {
         var order = DaemonOrder.FromJson(request.OrderJson)
-            ?? throw new PgClusterException(Reason.InvalidArgument, "the order is in a form that this version does not read");
+            ?? throw new PgClusterException(
+                Reason.InvalidArgument, "this daemon could not read the request; use a client of the same version as the daemon");
         var daemon = All().FirstOrDefault(d => (d.Name, d.Pid, d.StartTicks) == (request.Name, request.Pid, request.StartTicks))
             ?? throw new PgClusterException(
                 Reason.PlanStale,
-                $"pid {request.Pid} does not run as {request.Name} any more on {Environment.MachineName}") { Target = request.Name };
+                $"{request.Name} (pid {request.Pid}) is no longer running on {Environment.MachineName}") { Target = request.Name };
         if (daemon.Pid == Environment.ProcessId)
         {
             self.Orders.Obey(order);
@@ -56,13 +57,13 @@ internal sealed class DaemonKeeperService(DaemonHandoff self) : DaemonKeeper.Dae
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new PgClusterException(
-                Reason.AccessDenied, $"{daemon.Name} belongs to another user: {e.Message}", e) { Target = daemon.Name };
+                Reason.AccessDenied, $"{daemon.Name} runs as another user: {e.Message}", e) { Target = daemon.Name };
         }
 
         if (!new ProcessIdentity(daemon.Pid, daemon.StartTicks)
             .Signal(order.Kind == DaemonOrderKind.Stop ? UnixSignal.Terminate : UnixSignal.Hangup))
         {
-            throw new PgClusterException(Reason.PlanStale, $"{daemon.Name} (pid {daemon.Pid}) has just ended") { Target = daemon.Name };
+            throw new PgClusterException(Reason.PlanStale, $"{daemon.Name} (pid {daemon.Pid}) has already exited") { Target = daemon.Name };
         }
     }
 }

@@ -13,7 +13,8 @@ namespace PgCluster.Agent.Services;
 /// </summary>
 internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node, TimeProvider time) : Diagnostics.DiagnosticsBase
 {
-    private NodeConfig Self => node ?? throw new PgClusterException(Reason.NotSupportedHere, "this is a proxy; ask the agent of a node");
+    private NodeConfig Self =>
+        node ?? throw new PgClusterException(Reason.NotSupportedHere, "a proxy does not support this call; send it to a node's agent");
 
     public override Task<GetCertificatesResponse> GetCertificates(GetCertificatesRequest request, ServerCallContext context) =>
         Task.FromResult(new GetCertificatesResponse
@@ -36,12 +37,12 @@ internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node,
             Cluster = config.Name,
             Kind = ClusterEventKind.Current,
             Node = Self.Name,
-            Evidence = $"a test from the agent of {Self.Name}; nothing has happened",
+            Evidence = $"test notification from the agent of {Self.Name}; no action is needed",
             ObservedAt = time.GetUtcNow(),
         };
         var error = config.Notifications.FirstOrDefault(n => n.Name == request.Name) is { } receiver
             ? (await new NotificationSender(time).SendAsync(receiver, test, context.CancellationToken)).Error
-            : "this agent has no such receiver; add it to [[notifications]] on its host, and reload the agent";
+            : "the receiver is not configured on this agent; add it to [[notifications]] on the agent's host, and reload the agent";
         return new() { Error = error ?? "" };
     }
 
@@ -64,7 +65,7 @@ internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node,
             if (recent is [var first, ..] && first.Time > since)
             {
                 answer.Notes.Add(
-                    $"the agent remembers its lines from {first.Time:u} on; journalctl -u pgcluster-supervise has earlier ones");
+                    $"the agent's log in memory starts at {first.Time:u}; for earlier lines, run journalctl -u pgcluster-supervise");
             }
         }
 

@@ -18,7 +18,7 @@ internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
         {
             var held = PgcmAccess.OwnLock(await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken));
             var failover = FailoverOperation.For(
-                cluster, new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "asked for by pgcm" });
+                cluster, new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "requested by pgcm" });
             var plan = await failover.PlanAsync(cancellationToken);
             if (plan.Refusal is { } refusal)
             {

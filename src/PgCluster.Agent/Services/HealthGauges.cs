@@ -11,28 +11,29 @@ internal sealed class HealthGauges(HealthMonitor monitor, HealthWatch watch, Clu
         var consensus = watch.Now();
         foreach (var node in config.Nodes)
         {
-            text.Gauge("pgcluster_node_healthy_local", "1 when this observer sees the node well, three looks in a row.",
+            text.Gauge(
+                "pgcluster_node_healthy_local", "1 if this observer considers the node healthy, after three successful probes in a row.",
                 monitor.LocalState(node.Name) == HealthState.Healthy ? 1 : 0, Of(node));
         }
 
         foreach (var node in config.Nodes)
         {
             text.Gauge(
-                "pgcluster_node_healthy", "1 when the quorum calls the node healthy, 0 when unhealthy, -1 when too few observers speak.",
+                "pgcluster_node_healthy", "Result of the health vote on the node: 1 healthy, 0 unhealthy, -1 too few observers reporting.",
                 consensus.Of(node.Name).State switch { HealthState.Healthy => 1, HealthState.Unhealthy => 0, _ => -1 }, Of(node));
         }
 
         foreach (var node in config.Nodes)
         {
             text.Gauge(
-                "pgcluster_node_probe_seconds", "How long the last look at the node took.",
+                "pgcluster_node_probe_seconds", "Duration of the last health probe of the node, in seconds.",
                 monitor.LastProbe(node.Name)?.Latency.TotalSeconds ?? 0, Of(node));
         }
 
-        text.Gauge("pgcluster_health_voters", "Observers that have a vote.", consensus.Voters.Count);
-        text.Gauge("pgcluster_health_voters_present", "Observers that speak at present.", consensus.Present.Count);
-        text.Gauge("pgcluster_health_votes_needed", "Votes that make a node healthy.", consensus.Needed);
-        text.Gauge("pgcluster_store_writable", "1 when etcd has accepted this daemon's health report within health.failover_timeout.",
+        text.Gauge("pgcluster_health_voters", "Number of health observers that have a vote.", consensus.Voters.Count);
+        text.Gauge("pgcluster_health_voters_present", "Number of voting observers that are currently reporting.", consensus.Present.Count);
+        text.Gauge("pgcluster_health_votes_needed", "Number of votes required to declare a node healthy.", consensus.Needed);
+        text.Gauge("pgcluster_store_writable", "1 if etcd has accepted this daemon's health report within health.failover_timeout.",
             monitor.SinceWritten < config.Health.FailoverTimeout ? 1 : 0);
         text.AddProcess(config);
     }

@@ -105,7 +105,8 @@ internal sealed class KeptPooler : IAsyncDisposable
         {
             throw new PgClusterException(
                 Reason.LockHeld,
-                $"Pooler {Config.Name} is paused for {lease.Holder} until {lease.ExpiresAt:O}, and PgBouncer hands nothing over then.")
+                $"pooler {Config.Name} cannot be restarted while it is paused (by {lease.Holder}, until {lease.ExpiresAt:O}); "
+                    + "wait, or run Resume-PgPooler")
                 {
                     Target = Config.Name
                 };
@@ -159,11 +160,11 @@ internal static partial class KeptPoolerLog
 {
     [LoggerMessage(
         2030, LogLevel.Information,
-        "Pooler {Pooler} restarted under its clients: process {OldPid} ({OldVersion}) is process {NewPid} ({NewVersion}) now, "
-            + "with {Kept} of {Clients} clients, after {Elapsed} ms")]
+        "Restarted pooler {Pooler} online in {Elapsed} ms: process {NewPid} ({NewVersion}) replaced process {OldPid} ({OldVersion}) "
+            + "and kept {Kept} of {Clients} client connections")]
     public static partial void Restarted(
         ILogger logger, string pooler, int oldPid, string oldVersion, int newPid, string newVersion, int kept, int clients, double elapsed);
 
-    [LoggerMessage(2031, LogLevel.Error, "Pooler {Pooler} not restarted: {Error}")]
+    [LoggerMessage(2031, LogLevel.Error, "Could not restart pooler {Pooler}: {Error}")]
     public static partial void NotRestarted(ILogger logger, string pooler, string error);
 }

@@ -74,7 +74,7 @@ internal sealed class NodeEndpoints(
             {
                 context.Response.StatusCode = StatusCodes.Status400BadRequest;
                 context.Response.ContentType = "text/plain; charset=utf-8";
-                await context.Response.WriteAsync($"{lag}={bad} is no limit; expected {LagLimit.Expected}\n", context.RequestAborted);
+                await context.Response.WriteAsync($"invalid lag limit {lag}={bad}; expected {LagLimit.Expected}\n", context.RequestAborted);
                 return;
             }
 
@@ -91,34 +91,37 @@ internal sealed class NodeEndpoints(
         var status = Report?.Postgres;
         var standby = status?.Role == NodeRole.Standby ? status : null;
         text.Gauge(
-            "pgcluster_postgres_running", "1 when PostgreSQL accepts connections.",
+            "pgcluster_postgres_running", "1 if PostgreSQL accepts connections.",
             status?.State is NodeState.Running or NodeState.NotStreaming ? 1 : 0);
         text.Gauge(
-            "pgcluster_primary", "1 when this node runs as the primary.",
+            "pgcluster_primary", "1 if this node is running as the primary.",
             status is { Role: NodeRole.Primary, State: NodeState.Running } ? 1 : 0);
         text.Gauge(
-            "pgcluster_streaming", "1 when this standby streams.", status is { Role: NodeRole.Standby, State: NodeState.Running } ? 1 : 0);
-        text.Gauge("pgcluster_timeline", "Timeline of the latest record.", status?.Timeline ?? 0);
-        text.Gauge("pgcluster_lsn_bytes", "Write position of a primary, receive position of a standby, in bytes.", status?.Lsn?.Value ?? 0);
-        text.Gauge("pgcluster_replay_lsn_bytes", "Replay position of a standby, in bytes.", status?.ReplayLsn?.Value ?? 0);
-        text.Gauge("pgcluster_replay_lag_seconds", "Seconds that a standby's replay is behind the primary; NaN when unknown.",
+            "pgcluster_streaming", "1 if this node is a standby that is streaming WAL.",
+            status is { Role: NodeRole.Standby, State: NodeState.Running } ? 1 : 0);
+        text.Gauge("pgcluster_timeline", "Timeline of the node's latest WAL record.", status?.Timeline ?? 0);
+        text.Gauge(
+            "pgcluster_lsn_bytes", "WAL write position of a primary, or receive position of a standby, in bytes.", status?.Lsn?.Value ?? 0);
+        text.Gauge("pgcluster_replay_lsn_bytes", "WAL replay position of a standby, in bytes.", status?.ReplayLsn?.Value ?? 0);
+        text.Gauge("pgcluster_replay_lag_seconds", "Replay lag of a standby behind the primary, in seconds; NaN if unknown.",
             standby is null ? 0 : End.SecondsBehind(standby) ?? double.NaN);
-        text.Gauge("pgcluster_replay_lag_bytes", "Bytes of the primary's WAL that a standby has not replayed; NaN when unknown.",
+        text.Gauge("pgcluster_replay_lag_bytes", "Replay lag of a standby behind the primary, in bytes of WAL; NaN if unknown.",
             standby is null ? 0 : End.BytesBehind(standby) ?? double.NaN);
-        text.Gauge("pgcluster_archive_backlog_segments", "WAL segments that wait for the archiver.", status?.ArchiveBacklog ?? 0);
+        text.Gauge("pgcluster_archive_backlog_segments", "Number of WAL segments waiting to be archived.", status?.ArchiveBacklog ?? 0);
         text.Gauge("pgcluster_slot_xmin_age", "Age in transactions of the oldest xmin or catalog_xmin of a replication slot.",
             status?.Slots.Max(s => s.XminAge) ?? 0);
         text.Gauge("pgcluster_suspended", "1 while the node is out of service.", node.IsSuspended ? 1 : 0);
-        text.Gauge("pgcluster_store_reachable", "1 while this daemon's lease in etcd is alive.", node.StoreReachable ? 1 : 0);
+        text.Gauge("pgcluster_store_reachable", "1 while this daemon holds a valid lease in etcd.", node.StoreReachable ? 1 : 0);
         if (status is { Role: NodeRole.Primary, State: NodeState.Running })
         {
-            text.Gauge("pgcluster_synchronous_standbys_required", "Standbys that a commit on this primary waits for.",
+            text.Gauge("pgcluster_synchronous_standbys_required", "Number of standbys that must confirm a commit on this primary.",
                 SafetyRule.RequiredStandbys(status));
-            text.Gauge("pgcluster_synchronous_standbys_streaming", "Streaming standbys that can confirm a commit on this primary.",
+            text.Gauge(
+                "pgcluster_synchronous_standbys_streaming", "Number of streaming standbys that can confirm a commit on this primary.",
                 SafetyRule.StreamingStandbys(status));
         }
 
-        text.Gauge("pgcluster_slot_retained_wal_bytes", "The most WAL that a replication slot of this server retains.",
+        text.Gauge("pgcluster_slot_retained_wal_bytes", "Largest amount of WAL that a replication slot on this server retains, in bytes.",
             status is { State: NodeState.Running or NodeState.NotStreaming, Lsn: { } end }
                 ? status.Slots.Max(s => s.RestartLsn?.BytesBehind(end)) ?? 0
                 : double.NaN);

@@ -22,7 +22,7 @@ internal sealed class ObserverEndpoints(HealthMonitor monitor, HealthGauges gaug
         {
             var text = new PrometheusText(PrometheusText.Label("cluster", config.Name) + "," + PrometheusText.Label("observer", name));
             text.Gauge(
-                "pgcluster_observer_speaks", "1 while what this observer sees is in etcd, not older than health.failover_timeout.",
+                "pgcluster_observer_speaks", "1 if this observer has written its health report to etcd within health.failover_timeout.",
                 Speaks ? 1 : 0);
             gauges.AddTo(text);
             context.Response.ContentType = PrometheusText.ContentType;

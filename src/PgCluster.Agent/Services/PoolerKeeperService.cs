@@ -64,5 +64,6 @@ internal sealed class PoolerKeeperService(IReadOnlyList<KeptPooler> poolers) : P
 
     private KeptPooler Find(string name) => poolers.FirstOrDefault(p => p.Config.Name == name) ?? throw new PgClusterException(
         Reason.PoolerNotFound,
-        $"no pooler {name} is kept here; there are {string.Join(", ", poolers.Select(p => p.Config.Name))}") { Target = name };
+        $"this daemon does not control pooler {name}; it controls: {string.Join(", ", poolers.Select(p => p.Config.Name))}")
+        { Target = name };
 }

@@ -18,9 +18,9 @@ internal sealed class ProxyEndpoints(
     {
         var text = new PrometheusText(PrometheusText.Label("cluster", config.Name) + "," + PrometheusText.Label("proxy", name));
         var state = follower.State;
-        text.Gauge("pgcluster_proxy_in_sync", "1 when the pooler points to the last primary that this proxy has read from etcd.",
+        text.Gauge("pgcluster_proxy_in_sync", "1 if the pooler points to the primary that this proxy last read from etcd.",
             state is { Target: not null, LastError: null } ? 1 : 0);
-        text.Gauge("pgcluster_store_reachable", "1 while this daemon's lease in etcd is alive.", report.IsAlive ? 1 : 0);
+        text.Gauge("pgcluster_store_reachable", "1 while this daemon holds a valid lease in etcd.", report.IsAlive ? 1 : 0);
         text.AddPauses(kept);
         text.AddProcess(config);
         context.Response.ContentType = PrometheusText.ContentType;
