@@ -5,11 +5,18 @@ using System.Runtime.InteropServices;
 namespace PgCluster.Build;
 
 /// <summary>
-/// Makes the agent's package for Debian and Ubuntu: the program, the units, the man page, and the texts of packaging/debian. For database
-/// hosts: nothing in it needs PowerShell.
+/// Builds the agent's package for Debian and Ubuntu: the program, the units, the man page, shell completion and packaging/debian.
+/// Nothing in the package needs PowerShell.
 /// </summary>
 sealed class DebianPackage(Repository repository, TextWriter log)
 {
+    static readonly (string Shell, string File)[] CompletionFiles =
+    [
+        ("bash", "usr/share/bash-completion/completions/pgcluster"),
+        ("zsh", "usr/share/zsh/vendor-completions/_pgcluster"),
+        ("fish", "usr/share/fish/vendor_completions.d/pgcluster.fish"),
+    ];
+
     /// <summary>
     /// Writes pgcluster_VERSION_ARCHITECTURE.deb to the folder of packages and returns its path; null where there is no dpkg-deb, and the
     /// log says so.
@@ -56,6 +63,15 @@ sealed class DebianPackage(Repository repository, TextWriter log)
                 Files.Readable);
             Copy(
                 repository.Path("packaging", "debian", "lintian-overrides"), root, "usr/share/lintian/overrides/pgcluster", Files.Readable);
+
+            foreach (var (shell, file) in CompletionFiles)
+            {
+                var script = Path.Combine(root, file);
+                Files.MakeFolder(Path.GetDirectoryName(script)!);
+                await File.WriteAllTextAsync(
+                    script, await Tool.ReadAsync(agent, ["completion", shell], log, cancellationToken), cancellationToken);
+                Files.SetMode(script, Files.Readable);
+            }
 
             // In KiB, as dpkg counts.
             var size = Directory.EnumerateFiles(root, "*", SearchOption.AllDirectories)

@@ -12,41 +12,15 @@ if (args is [GuardCommand.Name, var dataDirectory])
 
 Console.SetOut(new VisibleWriter(Console.Out));
 Console.SetError(new VisibleWriter(Console.Error));
-var root = new RootCommand("High availability for PostgreSQL that can be scripted.")
+if (args is [Completer.Name])
 {
-    SuperviseCommand.Create(),
-    ProxyCommand.Create(),
-    ObserveCommand.Create(),
-    NodesCommand.Create(),
-    NodeCommand.Create(),
-    InitializeCommand.Create(),
-    HostCommand.Create(),
-    HealthCommand.Create(),
-    QuorumCommand.Create(),
-    DurabilityCommand.Create(),
-    PoolersCommand.Create(),
-    DaemonsCommand.Create(),
-    WatchCommand.Create(),
-    TopCommand.Create(),
-    CheckCommand.Create(),
-    FailoverCommand.Create(),
-    ElectionCommand.Create(),
-    RolesCommand.Create(),
-    RepairCommand.Create(),
-    RestartCommand.Create(),
-    SuspendCommand.Create(),
-    SuspendCommand.CreateResume(),
-    SwitchoverCommand.Create(),
-    HistoryCommand.Create(),
-    ConfigCommand.Create(),
-    PlaygroundCommand.Create(),
-};
-ConfigurationOptions.AddTo(root);
+    return Completer.Run();
+}
 
 var configuration = new InvocationConfiguration { EnableDefaultExceptionHandler = false };
 try
 {
-    var parsed = root.Parse(args);
+    var parsed = CommandTree.Root.Parse(args);
 
     // The parser treats an unknown option as an argument. No valid argument begins with two dashes.
     if (parsed.CommandResult.Children.OfType<ArgumentResult>().SelectMany(argument => argument.Tokens)
@@ -74,7 +48,7 @@ try
 }
 catch (PgClusterException e)
 {
-    Console.Error.WriteLine($"pgcluster: {e.Reason}: {e.Message}{OperationOutput.Hint(e.Message, e.Remedy)}");
+    OperationOutput.ShowFailure(e);
     return ExitCodes.Of(e.Reason);
 }
 catch (OperationCanceledException)

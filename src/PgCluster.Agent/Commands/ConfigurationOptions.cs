@@ -39,6 +39,15 @@ internal static class ConfigurationOptions
 
     public static ClusterConnection Open(ParseResult parsed) => ClusterConnection.Open(parsed.GetValue(ConfigFile), Overrides(parsed));
 
+    /// <summary>The configuration file, for a command that reads it without the flags.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: there is no file, or a flag would be ignored.</exception>
+    public static string RequireFile(ParseResult parsed) => Overrides(parsed).Keys.FirstOrDefault() is { } path
+        ? throw new PgClusterException(Reason.InvalidArgument, $"this command does not accept {path} as a flag; set it in the file")
+        : (parsed.GetValue(ConfigFile) ?? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable)) is { Length: > 0 } file
+            ? file
+            : throw new PgClusterException(
+                Reason.InvalidArgument, $"no configuration file was given; use --config-file or set {ClusterConfiguration.FileVariable}");
+
     private static Dictionary<string, string> Overrides(ParseResult parsed) => Flags
         .Select(f => (f.Path, Value: parsed.GetValue(f.Option)))
         .Where(f => f.Value is not null)

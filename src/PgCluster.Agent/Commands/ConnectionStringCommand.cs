@@ -18,11 +18,6 @@ internal static class ConnectionStringCommand
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            if (!Enum.IsDefined(parsed.GetValue(driver)))
-            {
-                throw new PgClusterException(Reason.InvalidArgument, "--driver takes libpq, jdbc or npgsql.");
-            }
-
             await using var cluster = ConfigurationOptions.Open(parsed);
             var (text, warnings) = await cluster.GetConnectionStringAsync(
                 parsed.GetValue(driver), Given(database), Given(user), Given(caFile), cancellationToken);

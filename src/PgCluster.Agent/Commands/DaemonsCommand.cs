@@ -2,17 +2,20 @@ using System.CommandLine;
 using System.Globalization;
 using PgCluster.Agent.Daemons;
 using PgCluster.Client;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster daemons [upgrade|rehearse|stop|reload]</c>.</summary>
+/// <summary><c>pgcluster daemons [upgrade|test|stop|reload]</c>.</summary>
 internal static class DaemonsCommand
 {
     public static Command Create()
     {
-        var command = new Command(
-            "daemons", "Lists the running agents, proxies and observers.") { Upgrade(), Rehearse(), Stop(), Reload() };
-        command.SetAction(async (parsed, cancellationToken) =>
+        var command = new Command("daemons", "Lists and manages the agents, proxies and observers.")
+        {
+            Upgrade().Also("update"), Rehearse().Also("rehearse"), Stop().WithDryRun(), Reload().WithDryRun(),
+        };
+        return command.WithList("Lists the running daemons with their process ID and version.", async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var daemons = await FindAsync(cluster, null, cancellationToken);
@@ -33,8 +36,7 @@ internal static class DaemonsCommand
             }
 
             return ExitCodes.Done;
-        });
-        return command;
+        }).Also("daemon");
     }
 
     private static Command Upgrade()
@@ -71,7 +73,7 @@ internal static class DaemonsCommand
         var names =
             new Argument<string[]>("daemon") { Description = "Daemon names. Default: all daemons.", Arity = ArgumentArity.ZeroOrMore };
         var command = new Command(
-            "rehearse", "Tests whether the installed version could replace the running daemons. Exits with code 3 if not.") { names };
+            "test", "Tests whether the installed version could replace the running daemons. Exits with code 3 if not.") { names };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -107,8 +109,16 @@ internal static class DaemonsCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            foreach (var daemon in (await FindAsync(cluster, [parsed.GetRequiredValue(name)], cancellationToken))
-                .Where(d => d.State == DaemonState.Running))
+            var daemons = (await FindAsync(cluster, [parsed.GetRequiredValue(name)], cancellationToken))
+                .Where(d => d.State == DaemonState.Running).ToList();
+            if (DryRun.IsAsked(parsed))
+            {
+                var kind = parsed.GetValue(drain) is null ? DaemonOrderKind.Stop : DaemonOrderKind.Drain;
+                return DryRun.Show(parsed, daemons.ConvertAll(
+                    d => DaemonOrderRule.Refusal(d, kind) is { } refusal ? throw refusal : $"stop {Describe(d)}"));
+            }
+
+            foreach (var daemon in daemons)
             {
                 await cluster.StopDaemonAsync(
                     daemon, parsed.GetValue(drain), parsed.GetValue(timeout) ?? TimeSpan.FromMinutes(2), cancellationToken);
@@ -131,11 +141,19 @@ internal static class DaemonsCommand
         command.SetAction((parsed, cancellationToken) => DaemonCommand.RunInUnitAsync("daemons reload", async () =>
         {
             var reload = new DaemonReload(new DaemonDirectory(ConfigurationOptions.Load(parsed).Config), TimeProvider.System);
+            if (DryRun.IsAsked(parsed))
+            {
+                return DryRun.Show(parsed, $"upgrade {Describe(reload.Check(parsed.GetValue(pid)))} in place");
+            }
+
             await reload.RunAsync(parsed.GetValue(pid), parsed.GetValue(timeout) ?? DaemonReload.DefaultTimeout, cancellationToken);
             return ExitCodes.Done;
         }));
         return command;
     }
+
+    private static string Describe(ClusterDaemon daemon) =>
+        string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine})");
 
     private static Option<TimeSpan?> UpToADay(string name, string help)
     {

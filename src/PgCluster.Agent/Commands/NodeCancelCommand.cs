@@ -18,7 +18,13 @@ internal static class NodeCancelCommand
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var node = parsed.GetRequiredValue(name);
-            if (await cluster.FindJobAsync(node, parsed.GetValue(id), cancellationToken) is not { } job)
+            var job = await cluster.FindJobAsync(node, parsed.GetValue(id), cancellationToken);
+            if (DryRun.IsAsked(parsed))
+            {
+                return DryRun.Show(parsed, job is null ? [] : [$"cancel the job on {node}: {job}"]);
+            }
+
+            if (job is null)
             {
                 Console.Error.WriteLine($"no job is running on {node}");
                 return ExitCodes.Done;
@@ -36,6 +42,6 @@ internal static class NodeCancelCommand
 
             return ExitCodes.Done;
         });
-        return command;
+        return command.WithDryRun();
     }
 }

@@ -3,15 +3,10 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster node add</c>, <c>remove</c>, <c>set</c>, <c>wait</c> and <c>cancel</c>.</summary>
+/// <summary><c>pgcluster nodes add</c> and <c>pgcluster nodes remove</c>.</summary>
 internal static class NodeCommand
 {
-    public static Command Create() => new("node", "Changes the cluster's nodes, waits for them, and cancels their jobs.")
-    {
-        CreateAdd(), CreateRemove(), NodeSetCommand.Create(), NodeWaitCommand.Create(), NodeCancelCommand.Create(),
-    };
-
-    private static Command CreateAdd()
+    public static Command CreateAdd()
     {
         var name = new Argument<string>("name") { Description = "The new node's name." };
         var host = new Option<string>("--host")
@@ -72,7 +67,7 @@ internal static class NodeCommand
         return command;
     }
 
-    private static Command CreateRemove()
+    public static Command CreateRemove()
     {
         var name = new Argument<string>("node") { Description = "The node's name." };
         var stop = new Option<bool>("--stop-server") { Description = "Also stop PostgreSQL on the node. By default it keeps running." };

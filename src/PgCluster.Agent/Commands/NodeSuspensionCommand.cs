@@ -90,7 +90,7 @@ internal static class NodeSuspensionCommand
                     $"{request.Node} {(report.Outcome == OperationOutcome.Succeeded ? "was drained" : "was not drained")}",
             }.RunAsync(cancellationToken);
         });
-        return command;
+        return command.Also("drain");
     }
 
     public static Command CreateResume()
@@ -101,6 +101,13 @@ internal static class NodeSuspensionCommand
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var name = parsed.GetRequiredValue(node);
+            if (DryRun.IsAsked(parsed))
+            {
+                var nodes = await cluster.GetNodesAsync(cancellationToken);
+                name = Selection.Node([.. nodes.Select(n => n.Name)], name);
+                return DryRun.Show(parsed, nodes.Single(n => n.Name == name).Suspended is null ? [] : [$"return {name} to service"]);
+            }
+
             if (await cluster.ResumeNodeAsync(name, Caller.Name, cancellationToken) is { } ended)
             {
                 if (parsed.GetValue(ConfigurationOptions.Json))
@@ -115,6 +122,6 @@ internal static class NodeSuspensionCommand
 
             return ExitCodes.Done;
         });
-        return command;
+        return command.WithDryRun();
     }
 }

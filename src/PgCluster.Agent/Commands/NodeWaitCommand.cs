@@ -7,7 +7,7 @@ internal static class NodeWaitCommand
 {
     public static Command Create()
     {
-        var names = new Argument<string[]>("node") { Description = "Node names. Default: all nodes.", Arity = ArgumentArity.ZeroOrMore };
+        var names = Selection.NodesArgument();
         var condition = new Option<NodeCondition>("--for")
         {
             Description = "InRole: the agent responds, and PostgreSQL is the primary or a streaming standby. "

@@ -3,16 +3,18 @@ using System.Globalization;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster nodes [suspend|handover|resume NAME]</c>.</summary>
+/// <summary><c>pgcluster nodes</c> and its subcommands.</summary>
 internal static class NodesCommand
 {
     public static Command Create()
     {
-        var command = new Command("nodes", "Lists the nodes with their role, state and replication lag.")
+        var command = new Command("nodes", "Lists and manages the nodes.")
         {
-            NodeSuspensionCommand.Create(), NodeSuspensionCommand.CreateHandover(), NodeSuspensionCommand.CreateResume()
+            NodeCommand.CreateAdd(), NodeCommand.CreateRemove(), NodeSetCommand.Create(), NodeWaitCommand.Create(),
+            NodeSuspensionCommand.Create(), NodeSuspensionCommand.CreateHandover(), NodeSuspensionCommand.CreateResume(),
+            RestartCommand.Create(), RepairCommand.Create(), NodeCancelCommand.Create(),
         };
-        command.SetAction(async (parsed, cancellationToken) =>
+        return command.WithList("Lists the nodes with their role, state and replication lag.", async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var (nodes, suspension) = await cluster.GetNodesAndSuspensionAsync(cancellationToken);
@@ -30,8 +32,7 @@ internal static class NodesCommand
             }
 
             return ExitCodes.Done;
-        });
-        return command;
+        }).Also("node");
     }
 
     internal static void Show(IEnumerable<ClusterNode> nodes) => Output.Table(

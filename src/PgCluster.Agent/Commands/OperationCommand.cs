@@ -41,7 +41,21 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
     public static Option<int> WritersOption() => new("--writers", "--measure")
     {
         Description = "Run this many test writers through a pooler, and report the longest gap between their commits.",
+        Validators =
+        {
+            result =>
+            {
+                if (result.Tokens is [var token] && int.TryParse(token.Value, CultureInfo.InvariantCulture, out var count) && count < 0)
+                {
+                    result.AddError("--writers must not be negative.");
+                }
+            },
+        },
     };
+
+    /// <summary>True with <c>--yes</c>, or if the operator answers yes.</summary>
+    public static async Task<bool> ConfirmAsync(ParseResult parsed, string question, CancellationToken cancellationToken) =>
+        parsed.GetValue(Yes) || await Task.Run(() => OperationOutput.Confirmed(question), cancellationToken).WaitAsync(cancellationToken);
 
     public async Task<int> RunAsync(CancellationToken cancellationToken)
     {
@@ -63,8 +77,7 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
             Console.Error.WriteLine($"warning: {warning.InOneLine()}");
         }
 
-        if (Question is { } question && !parsed.GetValue(Yes)
-            && !await Task.Run(() => OperationOutput.Confirmed(question), cancellationToken).WaitAsync(cancellationToken))
+        if (Question is { } question && !await ConfirmAsync(parsed, question, cancellationToken))
         {
             return ExitCodes.Cancelled;
         }
@@ -83,10 +96,7 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
         OperationOutput.ShowError(report);
         if (gap is not null)
         {
-            Console.Out.WriteLine(string.Create(
-                CultureInfo.InvariantCulture,
-                $"{gap.Writers} writers, {gap.Commits} commits: write gap {gap.WriteGapMs:0} ms, {gap.ClientErrors} client errors, "
-                    + $"{gap.Reconnects} reconnects, {gap.LostCommits} lost, {gap.DoubledCommits} doubled."));
+            Console.Out.WriteLine(OperationOutput.Describe(gap));
         }
     }
 }

@@ -37,7 +37,12 @@ internal static class OperationOutput
             Console.Out.WriteLine();
         }
 
-        Output.Table(["#", "Step", "Node", "Budget", "Detail"], plan.Steps.Select(s => (string[])
+        ShowPlanSteps(plan.Steps);
+    }
+
+    public static void ShowPlanSteps(IEnumerable<PlanStep> steps)
+    {
+        Output.Table(["#", "Step", "Node", "Budget", "Detail"], steps.Select(s => (string[])
         [
             s.Number.ToString(CultureInfo.InvariantCulture), s.Name, s.Node,
             string.Create(CultureInfo.InvariantCulture, $"{s.BudgetSeconds:0.#} s"),
@@ -66,6 +71,14 @@ internal static class OperationOutput
             Console.Out.WriteLine($"{report.ErrorReason}: {report.Error}{Hint(report.Error, report.Remedy)}");
         }
     }
+
+    public static void ShowFailure(PgClusterException failure) =>
+        Console.Error.WriteLine($"pgcluster: {failure.Reason}: {failure.Message}{Hint(failure.Message, failure.Remedy)}");
+
+    public static string Describe(WriteGapReport gap) => string.Create(
+        CultureInfo.InvariantCulture,
+        $"{gap.Writers} writers, {gap.Commits} commits: write gap {gap.WriteGapMs:0} ms, {gap.ClientErrors} client errors, "
+            + $"{gap.Reconnects} reconnects, {gap.LostCommits} lost, {gap.DoubledCommits} doubled.");
 
     /// <summary>A line with the remedy; empty when there is none, or the message has it already.</summary>
     public static string Hint(string message, string? remedy) =>

@@ -11,6 +11,13 @@ internal static class Output
 
     public static void Json<T>(T value, JsonTypeInfo<T> type) => Console.Out.WriteLine(JsonSerializer.Serialize(value, type));
 
+    public static PgClusterException NotWritten(string path, Exception cause) =>
+        new(Reason.InvalidArgument, $"could not write {path}: {cause.Message}", cause)
+        {
+            Target = path,
+            Remedy = "check the permissions and the free space, or choose another path",
+        };
+
     public static void Table(IReadOnlyList<string> columns, IEnumerable<IReadOnlyList<string>> rows)
     {
         var width = !Console.IsOutputRedirected && Console.WindowWidth is > 0 and var window ? window : WideLine;

@@ -4,16 +4,17 @@ using PgCluster.Playground;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster playground up|down|list</c>.</summary>
+/// <summary><c>pgcluster playground new|remove|list</c>.</summary>
 internal static class PlaygroundCommand
 {
     public static Command Create()
     {
-        var name = new Option<string>("--name")
+        var name = new Argument<string?>("name")
         {
-            Description = "The playground's name.",
-            DefaultValueFactory = _ => new PlaygroundOptions().Name
+            Description = $"The playground's name. Default: {new PlaygroundOptions().Name}.",
+            Arity = ArgumentArity.ZeroOrOne,
         };
+        var nameOption = new Option<string?>("--name") { Description = "The playground's name, instead of the argument." };
         var manager = new Option<ClusterManager>("--manager")
         {
             Description = "The cluster manager. Pacemaker runs each node in its own namespaces and requires root.",
@@ -34,15 +35,15 @@ internal static class PlaygroundCommand
         var tls =
             new Option<bool>("--tls") { Description = "Require client certificates for etcd and the agents. Use this on a shared host." };
         var up = new Command(
-            "up", "Creates a complete cluster on this host. The cluster keeps running after the command exits.")
+            "new", "Creates a complete cluster on this host. The cluster keeps running after the command exits.")
         {
-            name, manager, nodes, members, tls, settings
+            name, nameOption, manager, nodes, members, tls, settings
         };
         up.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
             var options = new PlaygroundOptions
             {
-                Name = parsed.GetRequiredValue(name),
+                Name = NameIn(parsed),
                 Manager = parsed.GetValue(manager),
                 Nodes = parsed.GetValue(nodes),
                 EtcdMembers = parsed.GetValue(members),
@@ -50,27 +51,54 @@ internal static class PlaygroundCommand
                 Settings = ReadSettings(parsed.GetValue(settings) ?? []),
                 AgentExecutable = OwnProgram.Path,
             };
+            if (DryRun.IsAsked(parsed))
+            {
+                options.Validate();
+                return (await new PlaygroundManager().ListAsync(cancellationToken)).Any(p => p.Name == options.Name)
+                    ? throw new PgClusterException(
+                        Reason.InvalidArgument, $"playground {options.Name} already exists; remove it, or choose another name")
+                    : DryRun.Show(parsed, $"create playground {options.Name} with {options.Nodes} nodes");
+            }
+
             Show(
                 [await new PlaygroundManager().CreateAsync(options, Progress, cancellationToken)],
                 parsed.GetValue(ConfigurationOptions.Json), single: true);
             return ExitCodes.Done;
         }));
 
-        var down = new Command("down", "Stops a playground's processes and deletes its files.") { name };
+        var down = new Command("remove", "Stops a playground's processes and deletes its files.") { name, nameOption };
         down.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
-            await new PlaygroundManager().RemoveAsync(parsed.GetRequiredValue(name), Progress, cancellationToken);
+            if (DryRun.IsAsked(parsed))
+            {
+                var playground = await new PlaygroundManager().GetAsync(NameIn(parsed), cancellationToken);
+                return DryRun.Show(parsed, $"stop playground {playground.Name} and delete {playground.Path}");
+            }
+
+            await new PlaygroundManager().RemoveAsync(NameIn(parsed), Progress, cancellationToken);
             return ExitCodes.Done;
         }));
 
-        var list = new Command("list", "Lists the playgrounds on this host.");
-        list.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
+        var command = new Command("playground", "Lists and manages playgrounds: complete clusters on this host, for demos and tests.")
+        {
+            up.WithDryRun().Also("up"), down.WithDryRun().Also("down"),
+        };
+        return command.WithList("Lists the playgrounds on this host.", ListAsync).Also("playgrounds");
+
+        string NameIn(ParseResult parsed) => (parsed.GetValue(name), parsed.GetValue(nameOption)) switch
+        {
+            ({ } first, { } second) when first != second =>
+                throw new PgClusterException(Reason.InvalidArgument, $"two names were given, {first} and {second}; use one of them"),
+            var (first, second) => first ?? second ?? new PlaygroundOptions().Name,
+        };
+    }
+
+    private static Task<int> ListAsync(ParseResult parsed, CancellationToken cancellationToken) =>
+        LinuxOnly.RunAsync("playground", async () =>
         {
             Show(await new PlaygroundManager().ListAsync(cancellationToken), parsed.GetValue(ConfigurationOptions.Json), single: false);
             return ExitCodes.Done;
-        }));
-        return new Command("playground", "A whole cluster on this machine, for demos and tests.") { up, down, list };
-    }
+        });
 
     /// <summary>What --set says; of an option that is given twice the last value.</summary>
     internal static Dictionary<string, string> ReadSettings(IEnumerable<string> settings)

@@ -15,8 +15,13 @@ internal static class PoolersCommand
         pause.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var lease = await cluster.SuspendPoolerAsync(
-                await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken), Caller.Name, null, null, cancellationToken);
+            var pooler = await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken);
+            if (DryRun.IsAsked(parsed))
+            {
+                return DryRun.Show(parsed, $"pause pooler {pooler.Name} for at most {DurationText.Format(cluster.PauseExpiry)}");
+            }
+
+            var lease = await cluster.SuspendPoolerAsync(pooler, Caller.Name, null, null, cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(lease, OutputJson.Indented.PauseLease);
@@ -34,8 +39,13 @@ internal static class PoolersCommand
         resume.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            await cluster.ResumePoolerAsync(
-                await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken), null, cancellationToken);
+            var pooler = await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken);
+            if (DryRun.IsAsked(parsed))
+            {
+                return DryRun.Show(parsed, pooler.State == PoolerState.Active ? [] : [$"resume pooler {pooler.Name}"]);
+            }
+
+            await cluster.ResumePoolerAsync(pooler, null, cancellationToken);
             return ExitCodes.Done;
         });
 
@@ -49,8 +59,16 @@ internal static class PoolersCommand
         restart.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var done = await cluster.RestartPoolerAsync(
-                await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken), parsed.GetValue(force), cancellationToken);
+            var pooler = await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken);
+            if (DryRun.IsAsked(parsed))
+            {
+                var plan = await cluster.PlanPoolerRestartAsync(pooler, parsed.GetValue(force), cancellationToken);
+                return DryRun.Show(parsed, string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"restart pooler {plan.Pooler} (pid {plan.OldPid}), and drop {plan.Dropped} of {plan.Clients} client connections"));
+            }
+
+            var done = await cluster.RestartPoolerAsync(pooler, parsed.GetValue(force), cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(done, OutputJson.Indented.PoolerRestart);
@@ -71,32 +89,34 @@ internal static class PoolersCommand
             return ExitCodes.Done;
         });
 
-        var command = new Command("poolers", "Lists the poolers with their state and the server that each points to.")
+        var command = new Command("poolers", "Lists and manages the poolers (PgBouncer).")
         {
-            pause, resume, restart, ConnectionStringCommand.Create()
+            pause.WithDryRun().Also("suspend"), resume.WithDryRun(), restart.WithDryRun(), ConnectionStringCommand.Create(),
         };
-        command.SetAction(async (parsed, cancellationToken) =>
-        {
-            await using var cluster = ConfigurationOptions.Open(parsed);
-            var poolers = await cluster.GetPoolersAsync(cancellationToken);
-            if (parsed.GetValue(ConfigurationOptions.Json))
+        return command.WithList(
+            "Lists the poolers with their state and the server that each points to.",
+            async (parsed, cancellationToken) =>
             {
-                Output.Json(poolers, OutputJson.Indented.Poolers);
-            }
-            else
-            {
-                Output.Table(
-                    ["Name", "State", "PointsTo", "PoolMode", "Clients", "Waiting"],
-                    poolers.Select(p => (string[])
-                    [
-                        p.Name, p.State.ToString(), p.PointsTo ?? "", p.PoolMode ?? "", p.Clients.ToString(CultureInfo.InvariantCulture),
-                        p.ClientsWaiting.ToString(CultureInfo.InvariantCulture),
-                    ]));
-            }
+                await using var cluster = ConfigurationOptions.Open(parsed);
+                var poolers = await cluster.GetPoolersAsync(cancellationToken);
+                if (parsed.GetValue(ConfigurationOptions.Json))
+                {
+                    Output.Json(poolers, OutputJson.Indented.Poolers);
+                }
+                else
+                {
+                    Output.Table(
+                        ["Name", "State", "PointsTo", "PoolMode", "Clients", "Waiting"],
+                        poolers.Select(p => (string[])
+                        [
+                            p.Name, p.State.ToString(), p.PointsTo ?? "", p.PoolMode ?? "",
+                            p.Clients.ToString(CultureInfo.InvariantCulture),
+                            p.ClientsWaiting.ToString(CultureInfo.InvariantCulture),
+                        ]));
+                }
 
-            return ExitCodes.Done;
-        });
-        return command;
+                return ExitCodes.Done;
+            }).Also("pooler");
     }
 
     private static async Task<PoolerInfo> FindAsync(ClusterConnection cluster, string name, CancellationToken cancellationToken)

@@ -7,7 +7,7 @@ internal static class RestartCommand
 {
     public static Command Create()
     {
-        var nodes = new Argument<string[]>("node") { Description = "Node names. Default: all nodes.", Arity = ArgumentArity.ZeroOrMore };
+        var nodes = Selection.NodesArgument();
         var pending = new Option<bool>("--pending") { Description = "Restart only nodes whose changed settings require a restart." };
         var command = new Command("restart", "Restarts PostgreSQL one node at a time. The primary is restarted last, without a failover.")
         {

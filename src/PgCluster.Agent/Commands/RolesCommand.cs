@@ -55,7 +55,7 @@ internal static class RolesCommand
             Print(OfflineRolePlan.Plan(members, request, parsed.GetValue(handover)), parsed.GetValue(ConfigurationOptions.Json));
             return ExitCodes.Done;
         });
-        return new Command("roles", "Plans and adjusts the nodes' replication roles.") { plan, Adjust() };
+        return new Command("roles", "Plans and adjusts the nodes' replication roles.") { plan, Adjust() }.Also("role");
     }
 
     private static Command Adjust()

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Commands;
 
@@ -17,6 +18,19 @@ internal static class SuspendCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
+            if (DryRun.IsAsked(parsed))
+            {
+                var time = parsed.GetRequiredValue(length)!.Value;
+                if (time < TimeSpan.FromSeconds(1) || time > Suspension.Longest)
+                {
+                    throw new PgClusterException(
+                        Reason.InvalidArgument, $"--for must be between 1 second and {Suspension.Longest.Days} days");
+                }
+
+                await cluster.FindSuspensionAsync(Caller.Name, parsed.GetValue(force), cancellationToken);
+                return DryRun.Show(parsed, $"disable automatic failover of {cluster.Name} for {DurationText.Format(time)}");
+            }
+
             Show(
                 await cluster.SuspendAsync(
                     parsed.GetRequiredValue(length)!.Value, parsed.GetRequiredValue(why), Caller.Name, parsed.GetValue(force),
@@ -24,7 +38,7 @@ internal static class SuspendCommand
                 parsed.GetValue(ConfigurationOptions.Json), "suspended");
             return ExitCodes.Done;
         });
-        return command;
+        return command.WithDryRun();
     }
 
     public static Command CreateResume()
@@ -34,6 +48,12 @@ internal static class SuspendCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
+            if (DryRun.IsAsked(parsed))
+            {
+                var current = await cluster.FindSuspensionAsync(Caller.Name, parsed.GetValue(force), cancellationToken);
+                return DryRun.Show(parsed, current is null ? [] : [$"end the maintenance mode of {cluster.Name}"]);
+            }
+
             if (await cluster.ResumeAsync(Caller.Name, parsed.GetValue(force), cancellationToken) is { } ended)
             {
                 Show(ended, parsed.GetValue(ConfigurationOptions.Json), "resumed; it was suspended");
@@ -41,7 +61,7 @@ internal static class SuspendCommand
 
             return ExitCodes.Done;
         });
-        return command;
+        return command.WithDryRun();
     }
 
     private static void Show(ClusterSuspension suspension, bool json, string what)

@@ -34,7 +34,8 @@ internal static class SwitchoverCommand
         new("switchover", "Moves an application to another database (a database move). To change the primary, use failover.")
         {
             _source, _target, _helloWindow, _lockTimeout, _leaderTimeout,
-            Define(), Start(), Status(), Stop(), Reset(), Complete(), Compare(), Log(),
+            Define().WithDryRun().Also("define"), Start(), Status(), Stop().WithDryRun(), Reset(), Complete(), Compare(),
+            Log().Also("logs"),
         };
 
     private static Option<TimeSpan?> Limit(string name, string description)
@@ -83,29 +84,32 @@ internal static class SwitchoverCommand
             DefaultValueFactory = _ => []
         };
         var command = new Command(
-            "define", "Prepares both databases for a move and stores its options. With --dry-run, runs the move's checks instead.")
+            "new", "Prepares both databases for a move and stores its options. With --dry-run, runs the move's checks instead.")
         {
             engine, stop, _schemas, _excluded, copySchema, copyRoles, _noOwner, truncate, verify, jobs, noWayBack, accept,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var switchover = Open(parsed);
-            Show(
-                await switchover.DefineAsync(
-                    Scope(parsed) with
-                    {
-                        Engine = parsed.GetValue(engine),
-                        Stop = parsed.GetValue(stop),
-                        Accept = parsed.GetValue(accept)!,
-                        CopySchema = parsed.GetValue(copySchema),
-                        CopyRoles = parsed.GetValue(copyRoles),
-                        TruncateTarget = parsed.GetValue(truncate),
-                        Verify = parsed.GetValue(verify),
-                        Jobs = parsed.GetValue(jobs),
-                        WayBack = !parsed.GetValue(noWayBack),
-                    },
-                    cancellationToken),
-                parsed);
+            var options = Scope(parsed) with
+            {
+                Engine = parsed.GetValue(engine),
+                Stop = parsed.GetValue(stop),
+                Accept = parsed.GetValue(accept)!,
+                CopySchema = parsed.GetValue(copySchema),
+                CopyRoles = parsed.GetValue(copyRoles),
+                TruncateTarget = parsed.GetValue(truncate),
+                Verify = parsed.GetValue(verify),
+                Jobs = parsed.GetValue(jobs),
+                WayBack = !parsed.GetValue(noWayBack),
+            };
+            if (DryRun.IsAsked(parsed))
+            {
+                var move = await switchover.PrepareAsync(new MoveRequest { Options = options }, cancellationToken);
+                return await new OperationCommand(parsed, move).RunAsync(cancellationToken);
+            }
+
+            Show(await switchover.DefineAsync(options, cancellationToken), parsed);
             return ExitCodes.Done;
         });
         return command;
@@ -185,7 +189,10 @@ internal static class SwitchoverCommand
 
     private static Command Complete() => Simple(
         "complete", "Stops reverse replication. The old database is kept, and a rollback is no longer possible.",
-        (switchover, cancellationToken) => switchover.CompleteAsync(cancellationToken));
+        (switchover, cancellationToken) => switchover.CompleteAsync(cancellationToken),
+        status => HasCutOver(status)
+            ? $"stop reverse replication from {status.InCharge}; a rollback is then impossible"
+            : throw new PgClusterException(Reason.SwitchoverNotReady, "the move has not cut over yet; run 'switchover start' first"));
 
     private static Command Reset() =>
         Simple(
@@ -194,7 +201,14 @@ internal static class SwitchoverCommand
             {
                 await switchover.ResetAsync(cancellationToken);
                 return await switchover.GetStatusAsync(cancellationToken);
-            });
+            },
+            status => HasCutOver(status)
+                ? throw new PgClusterException(
+                    Reason.StaleDatabase, "the move has already cut over; run 'switchover start --rollback' or 'switchover complete'")
+                : $"cancel the move, and remove the rows and any schema that it copied to {status.TargetUri}");
+
+    private static bool HasCutOver(SwitchoverStatus status) =>
+        status.SourcePointer == SwitchoverPointer.UseNextDb || status.TargetPointer == SwitchoverPointer.UseNextDb;
 
     private static Command Stop()
     {
@@ -204,6 +218,12 @@ internal static class SwitchoverCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var switchover = Open(parsed);
+            if (DryRun.IsAsked(parsed))
+            {
+                var status = await switchover.GetStatusAsync(cancellationToken);
+                return DryRun.Show(parsed, status.Leader is null ? [] : [$"cancel the running move; {status.InCharge} stays active"]);
+            }
+
             await switchover.StopAsync(
                 parsed.GetValue(reason) is { Length: > 0 } why ? why : $"stopped by {Caller.Name}", cancellationToken);
             return ExitCodes.Done;
@@ -236,16 +256,24 @@ internal static class SwitchoverCommand
         return command;
     }
 
-    private static Command Simple(string name, string description, Func<SwitchoverClient, CancellationToken, Task<SwitchoverStatus>> action)
+    /// <param name="describe">The change, for --dry-run; null if the command changes nothing.</param>
+    private static Command Simple(
+        string name, string description, Func<SwitchoverClient, CancellationToken, Task<SwitchoverStatus>> action,
+        Func<SwitchoverStatus, string>? describe = null)
     {
         var command = new Command(name, description);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var switchover = Open(parsed);
+            if (describe is not null && DryRun.IsAsked(parsed))
+            {
+                return DryRun.Show(parsed, describe(await switchover.GetStatusAsync(cancellationToken)));
+            }
+
             Show(await action(switchover, cancellationToken), parsed);
             return ExitCodes.Done;
         });
-        return command;
+        return describe is null ? command : command.WithDryRun();
     }
 
     private static void Show(SwitchoverStatus status, ParseResult parsed)

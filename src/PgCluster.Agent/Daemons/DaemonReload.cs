@@ -60,6 +60,10 @@ internal sealed class DaemonReload(DaemonDirectory directory, TimeProvider time)
             Reason.StepTimeout, daemon, $"no new process replaced the daemon within {DurationText.Format(timeout)}; see the daemon's log");
     }
 
+    /// <summary>The daemon that <see cref="RunAsync"/> would replace. Changes nothing.</summary>
+    /// <exception cref="PgClusterException">The reload would be refused.</exception>
+    public ClusterDaemon Check(int pid) => Find(directory.Read(), pid);
+
     private ClusterDaemon Find(IReadOnlyList<ClusterDaemon> records, int pid)
     {
         var daemon = records.FirstOrDefault(d => d.Pid == pid) ?? throw new PgClusterException(

@@ -1,0 +1,125 @@
+using System.CommandLine;
+using PgCluster.Client;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary>
+/// Completes a partial command line for the scripts of <see cref="CompletionCommand"/>. Names come from the configuration file, because a
+/// key press must not wait for the network.
+/// </summary>
+internal static class Completer
+{
+    /// <summary>The hidden command. It reads one word per line from standard input, and prints one candidate per line.</summary>
+    public const string Name = "__complete";
+
+    public static int Run()
+    {
+        foreach (var candidate in Complete(Console.In.ReadToEnd().Split('\n')[..^1]))
+        {
+            Console.Out.WriteLine(candidate);
+        }
+
+        return ExitCodes.Done;
+    }
+
+    /// <summary>The candidates for the last word. With none, the shell offers file names.</summary>
+    /// <param name="typed">The words after the program's name. The last one is incomplete, and may be empty.</param>
+    public static IReadOnlyList<string> Complete(IReadOnlyList<string> typed)
+    {
+        if (Split(typed) is not [.. var before, var current] || before.Contains("--"))
+        {
+            return [];
+        }
+
+        Command command = CommandTree.Root;
+        var options = command.Options.ToList();
+        var (pending, file, position) = ((Option?)null, (string?)null, 0);
+        foreach (var word in before)
+        {
+            if (pending is not null)
+            {
+                file = pending == ConfigurationOptions.ConfigFile ? word : file;
+                pending = null;
+            }
+            else if (options.Find(o => o.Name == word || o.Aliases.Contains(word)) is { } option)
+            {
+                pending = option.Arity.MaximumNumberOfValues == 0 || option.ValueType == typeof(bool) || option.ValueType == typeof(bool?)
+                    ? null
+                    : option;
+            }
+            else if (command.Subcommands.FirstOrDefault(c => c.Name == word || c.Aliases.Contains(word)) is { } subcommand)
+            {
+                command = subcommand;
+                options = [.. command.Options, .. options.Where(o => o.Recursive)];
+            }
+            else
+            {
+                position++;
+            }
+        }
+
+        // The configuration's flags are hidden. They are offered only where no other option matches.
+        var candidates = pending is not null ? ValuesOf(command, pending, file)
+            : current.StartsWith('-')
+                ? options.Where(o => Matches(o.Name)).GroupBy(o => o.Hidden).MinBy(g => g.Key)?.Select(o => o.Name) ?? []
+            : [.. command.Subcommands.Select(c => c.Name), .. ValuesOf(command, position, file)];
+
+        // The shell inserts a candidate unquoted, and the configuration file may have another author.
+        return [.. candidates.Where(c => Matches(c) && c.All(x => char.IsLetterOrDigit(x) || x is '-' or '_' or '.')).Distinct()];
+
+        bool Matches(string candidate) => candidate.StartsWith(current, StringComparison.OrdinalIgnoreCase);
+    }
+
+    /// <summary>Turns <c>--target=pg</c> into two words. bash sends it as three, with = as a word of its own.</summary>
+    private static string[] Split(IReadOnlyList<string> typed) =>
+    [
+        .. typed.SelectMany((word, i) => word == "=" ? (i == typed.Count - 1 ? [""] : [])
+            : word.StartsWith("--", StringComparison.Ordinal) ? word.Split('=', 2)
+            : (string[])[word]),
+    ];
+
+    private static IEnumerable<string> ValuesOf(Command command, Option option, string? file) =>
+        CommandTree.ChoicesOf(option) is { } type ? Enum.GetNames(type) : (command.Name, option.Name) switch
+        {
+            ("failover", "--target") or (_, "--node" or "--primary") => NamesIn(file).Nodes,
+            (_, "--pooler") => NamesIn(file).Poolers,
+            (_, "--operation") => ["last"],
+            _ => [],
+        };
+
+    private static IEnumerable<string> ValuesOf(Command command, int position, string? file)
+    {
+        var argument = command.Arguments.Where((a, i) => i == position || (i < position && a.Arity.MaximumNumberOfValues > 1));
+        return argument.FirstOrDefault()?.Name switch
+        {
+            "node" => NamesIn(file).Nodes,
+            "pooler" => NamesIn(file).Poolers,
+            "daemon" when NamesIn(file) is var (nodes, poolers) =>
+                [.. nodes.Select(node => $"supervise-{node}"), .. poolers.Select(pooler => $"proxy-{pooler}")],
+            "shell" => CompletionCommand.Shells,
+            _ => [],
+        };
+    }
+
+    private static (IEnumerable<string> Nodes, IEnumerable<string> Poolers) NamesIn(string? file)
+    {
+        file = file?.Trim('\'', '"') ?? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable);
+        file = file is ['~', '/', .. var rest]
+            ? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), rest)
+            : file;
+        try
+        {
+            if (File.Exists(file))
+            {
+                var (_, nodes, poolers) = ClusterConfiguration.ReadNames(file);
+                return (nodes, poolers);
+            }
+        }
+        catch (PgClusterException)
+        {
+            // The command itself reports an invalid file.
+        }
+
+        return ([], []);
+    }
+}
