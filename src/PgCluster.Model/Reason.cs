@@ -3,58 +3,58 @@ namespace PgCluster;
 /// <summary>The reason code of an error. In the cmdlets, each value has one error id, category and recommended action.</summary>
 public enum Reason
 {
-    /// <summary>An unexpected error, probably a defect in PgCluster.</summary>
+    /// <summary>An unexpected error occurred in PgCluster.</summary>
     Internal = 0,
 
-    /// <summary>A configuration file, variable or flag is invalid.</summary>
+    /// <summary>The configuration file, an environment variable or a flag is not valid.</summary>
     InvalidConfiguration,
 
-    /// <summary>An argument is invalid.</summary>
+    /// <summary>An argument is not valid.</summary>
     InvalidArgument,
 
-    /// <summary>The etcd endpoints do not respond, or refuse the connection.</summary>
+    /// <summary>No etcd endpoint responded, or etcd refused the request.</summary>
     StoreUnavailable,
 
     /// <summary>etcd has no quorum, so the cluster cannot be changed.</summary>
     NoQuorum,
 
-    /// <summary>A user name, password or certificate was refused.</summary>
+    /// <summary>A login or a certificate was rejected, or a required privilege is missing.</summary>
     AccessDenied,
 
-    /// <summary>Another operation holds the cluster lock.</summary>
+    /// <summary>Another operation or operator holds the cluster lock, a pause or a suspension.</summary>
     LockHeld,
 
-    /// <summary>The cluster lock expired during the operation.</summary>
+    /// <summary>The lease of the cluster lock expired during the operation.</summary>
     LockLost,
 
-    /// <summary>The cluster has no node of that name.</summary>
+    /// <summary>The cluster has no node with this name.</summary>
     NodeNotFound,
 
-    /// <summary>A node's agent does not respond.</summary>
+    /// <summary>The agent of a node does not respond.</summary>
     AgentUnreachable,
 
-    /// <summary>A node's PostgreSQL does not respond, or is not in the state that the step needs.</summary>
+    /// <summary>A PostgreSQL server does not respond, or is not in the required state.</summary>
     PostgresUnavailable,
 
-    /// <summary>The cluster has no pooler of that name.</summary>
+    /// <summary>The cluster has no pooler with this name.</summary>
     PoolerNotFound,
 
     /// <summary>A pooler or its controller does not respond.</summary>
     PoolerUnreachable,
 
-    /// <summary>A pooler did not reach the paused state within its timeout.</summary>
+    /// <summary>A pooler did not pause within the timeout.</summary>
     PauseTimeout,
 
-    /// <summary>Open sessions would block a pause, and the blocker policy is Abort.</summary>
+    /// <summary>Open transactions would block the pause, and the blocker policy is Abort.</summary>
     BlockedBySessions,
 
     /// <summary>The cluster has no primary.</summary>
     NoPrimary,
 
-    /// <summary>More than one node runs as a primary.</summary>
+    /// <summary>More than one node is running as a primary.</summary>
     SplitBrain,
 
-    /// <summary>No node is eligible for promotion.</summary>
+    /// <summary>No standby is eligible for promotion.</summary>
     NoEligibleCandidate,
 
     /// <summary>The specified target is not eligible for promotion.</summary>
@@ -69,58 +69,58 @@ public enum Reason
     /// <summary>A step did not finish within its timeout.</summary>
     StepTimeout,
 
-    /// <summary>The operation failed, and all of its steps were undone.</summary>
+    /// <summary>The operation failed, and all its changes were undone.</summary>
     RolledBack,
 
-    /// <summary>The operation failed and could not be undone completely. An operator must intervene.</summary>
+    /// <summary>The operation failed, and could be neither undone nor completed.</summary>
     NeedsOperator,
 
-    /// <summary>The primary is unavailable, so only a forced failover is possible.</summary>
+    /// <summary>The primary is down, so only a forced failover is possible.</summary>
     ForceRequired,
 
-    /// <summary>The target may lack acknowledged commits, and data loss was not allowed.</summary>
+    /// <summary>The failover could lose acknowledged commits, and data loss was not allowed.</summary>
     DataLossNotAllowed,
 
-    /// <summary>The old primary still responds, so promoting a standby would create a second primary.</summary>
+    /// <summary>The old primary still responds, so a promotion would cause a split brain.</summary>
     OldPrimaryStillRunning,
 
-    /// <summary>The caller canceled the operation before the point of no return.</summary>
+    /// <summary>The operation was cancelled before its point of no return.</summary>
     Cancelled,
 
-    /// <summary>The operation is not supported by this operating system, cluster manager, configuration or agent version.</summary>
+    /// <summary>The operating system, cluster manager, service manager or agent version does not support the request.</summary>
     NotSupportedHere,
 
-    /// <summary>A required program or package is not installed or not available.</summary>
+    /// <summary>A required program is not installed.</summary>
     MissingProgram,
 
-    /// <summary>The playground could not be created, or is damaged.</summary>
+    /// <summary>The playground could not be created, or is not working.</summary>
     PlaygroundFailed,
 
-    /// <summary>This machine has no playground of that name.</summary>
+    /// <summary>This machine has no playground with this name.</summary>
     PlaygroundNotFound,
 
-    /// <summary>The database move is not in the state that the request needs.</summary>
+    /// <summary>The database move is not in the state that the request requires.</summary>
     SwitchoverNotReady,
 
-    /// <summary>The database is no longer active, because a database move has cut over to another one.</summary>
+    /// <summary>The database has been moved, and another database is now active.</summary>
     StaleDatabase,
 
-    /// <summary>The participants of a database move canceled it.</summary>
+    /// <summary>An operator or an application instance cancelled the database move.</summary>
     SwitchoverCalledOff,
 
-    /// <summary>The rows in the target differ from those in the source.</summary>
+    /// <summary>The data in the target differs from the data in the source.</summary>
     VerificationFailed,
 
-    /// <summary>No node meets the requirements of the read.</summary>
+    /// <summary>No node meets the requirements of the read request.</summary>
     NoSuitableNode,
 
-    /// <summary>The cluster is not initialized yet.</summary>
+    /// <summary>The cluster has not been initialized.</summary>
     NotInitialized,
 
-    /// <summary>A node's server or data directory belongs to another cluster.</summary>
+    /// <summary>The server or data directory of a node belongs to another cluster.</summary>
     ForeignServer,
 
-    /// <summary>The cluster needs the node, because it is the leader or a required synchronous standby.</summary>
+    /// <summary>The node is still needed as the primary or as a synchronous standby.</summary>
     NodeNeeded,
 
     /// <summary>A node did not become ready within the timeout.</summary>
@@ -129,22 +129,22 @@ public enum Reason
     /// <summary>Pacemaker could not be queried, or rejected a command.</summary>
     PacemakerUnavailable,
 
-    /// <summary>A node runs the agent of pgsql-cluster-manager, which does not support the request.</summary>
+    /// <summary>The node runs the agent of pgsql-cluster-manager, which does not support the request.</summary>
     ForeignAgent,
 
-    /// <summary>etcd has reached its quota and refuses writes.</summary>
+    /// <summary>etcd has reached its space quota and refuses writes.</summary>
     StoreFull,
 
-    /// <summary>The caller's certificate role does not permit the request.</summary>
+    /// <summary>The caller's certificate does not permit the request.</summary>
     NotPermitted,
 
-    /// <summary>The schema of a database changed while it was being moved.</summary>
+    /// <summary>The schema of the source changed during the database move.</summary>
     SchemaChanged,
 
-    /// <summary>A database refused a row during a database move because of its content.</summary>
+    /// <summary>The target of a database move rejected a row, for example because of a constraint.</summary>
     DataRejected,
 
-    /// <summary>A host cannot be reached by ssh.</summary>
+    /// <summary>A host cannot be reached over ssh.</summary>
     HostUnreachable,
 
     /// <summary>A setup command failed on a host.</summary>
