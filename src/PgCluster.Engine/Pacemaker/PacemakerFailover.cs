@@ -162,7 +162,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             throw new PgClusterException(Reason.PlanStale, $"Pacemaker did not promote {Target.Name} in time: {e.Message}", e)
             {
                 Target = Target.Name,
-                Remedy = "Find the cause with crm_mon -1 -A -f. If Pacemaker only needs more time, raise failover.migrate_timeout.",
+                Remedy = "find the cause with crm_mon -1 -A -f; if Pacemaker only needs more time, raise failover.migrate_timeout",
                 IsUndoSafe = true,
             };
         }

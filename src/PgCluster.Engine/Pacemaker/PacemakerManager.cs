@@ -84,7 +84,7 @@ internal sealed class PacemakerManager(Func<string, IPacemakerAgent> agentOf) : 
                 throw new PgClusterException(Reason.StepTimeout, string.Create(
                     CultureInfo.InvariantCulture, $"Pacemaker has not confirmed {what} within {timeout.TotalSeconds:0.###} s"))
                 {
-                    Remedy = "Check the state of Pacemaker with crm_mon -1 -A -f, and the agents' logs.",
+                    Remedy = "check crm_mon -1 -A -f and the agent logs",
                 };
             }
 

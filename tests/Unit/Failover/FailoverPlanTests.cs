@@ -83,7 +83,10 @@ public sealed class FailoverPlanTests
             "pooler silent", v => Pooler(v, "app", p => p with { State = PoolerState.Unreachable, Evidence = "refused" }),
             Reason.PoolerUnreachable, "app"
         },
-        { "pooler paused", v => Pooler(v, "app", p => p with { State = PoolerState.Paused }), Reason.PreflightFailed, "app is already Paused" },
+        {
+            "pooler paused", v => Pooler(v, "app", p => p with { State = PoolerState.Paused }), Reason.PreflightFailed,
+            "app is already Paused"
+        },
         {
             "pooler elsewhere", v => Pooler(v, "app", p => p with { PointsTo = "127.0.0.1:5502" }), Reason.PreflightFailed,
             "app points to 127.0.0.1:5502"
@@ -145,7 +148,10 @@ public sealed class FailoverPlanTests
         { v => With(v, "pg02", n => n with { NoFailover = true }), "no_failover" },
         { v => With(v, "pg02", n => n with { Suspended = "suspended by ann@db: a new disk" }), "suspended by ann@db: a new disk" },
         {
-            v => v with { Nodes = [.. v.Nodes.Select(n => n.Name == "pg02" ? n with { CannotLead = "its software watchdog does not start" } : n)] },
+            v => v with
+            {
+                Nodes = [.. v.Nodes.Select(n => n.Name == "pg02" ? n with { CannotLead = "its software watchdog does not start" } : n)]
+            },
             "its software watchdog does not start"
         },
         { v => With(v, "pg02", n => n with { State = NodeState.NotStreaming, SyncState = SyncState.None }), "NotStreaming" },
@@ -383,7 +389,8 @@ public sealed class FailoverPlanTests
         Assert.All(assessment.Steps, s => Assert.DoesNotContain("app", s.Node, StringComparison.Ordinal));
         Assert.Contains(
             assessment.Checks,
-            c => c is { Status: CheckStatus.Warning } && c.Evidence.Contains("app will not be paused: it shuts down", StringComparison.Ordinal));
+            c => c is { Status: CheckStatus.Warning }
+                && c.Evidence.Contains("app will not be paused: it shuts down", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -95,7 +95,8 @@ public sealed class ReadinessRuleTests
     // What the resource agents say of pg02 and pg03 while a planned failover to pg01 settles.
     [Theory]
     [InlineData(
-        true, "HS:alone", "HS:alone", "Pacemaker does not report it as streaming yet (HS:alone)", "Pacemaker does not report it as streaming yet (HS:alone)")]
+        true, "HS:alone", "HS:alone", "Pacemaker does not report it as streaming yet (HS:alone)",
+        "Pacemaker does not report it as streaming yet (HS:alone)")]
     [InlineData(
         true, "HS:async", "HS:alone", "Pacemaker has no synchronous standby yet (HS:async)",
         "Pacemaker does not report it as streaming yet (HS:alone)")]
