@@ -55,7 +55,7 @@ public sealed class FailoverPlanTests
             "lock held", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("ann@db", "failover to pg03")) }, Reason.LockHeld,
             "ann@db for failover to pg03"
         },
-        { "two primaries", v => With(v, "pg02", n => n with { Role = NodeRole.Primary }), Reason.SplitBrain, "pg01 and pg02" },
+        { "two primaries", v => With(v, "pg02", n => n with { Role = NodeRole.Primary }), Reason.SplitBrain, "pg01, pg02" },
         {
             "key names another", v => v with { PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5502", 1, 1, 1) },
             Reason.PreflightFailed, "etcd lists 127.0.0.1:5502"

@@ -122,7 +122,7 @@ public sealed class PgcmNodesTests
         Assert.Equal("pg01,pg02", plan.Steps[^1].Node);
         Assert.Equal(
             theirs,
-            plan.Checks.Where(c => c is { Name: "AgentOfOurs", Status: CheckStatus.Warning }).Select(c => c.Evidence.Split(' ')[3]));
+            plan.Checks.Where(c => c is { Name: "AgentOfOurs", Status: CheckStatus.Warning }).Select(c => c.Evidence.Split(' ')[0]));
     }
 
     [Fact]
