@@ -4,9 +4,9 @@ using System.Text.RegularExpressions;
 namespace PgCluster.Build;
 
 /// <summary>
-/// Makes the installable module: the files of module/, the help made from docs/cmdlets.md, the assemblies that PowerShell loads itself in
-/// bin/, everything they need in bin/deps/ (a load context of its own), and the agent in bin/agent/, so that a playground needs nothing
-/// else. What PowerShell loads is portable: the module works on every system that has PowerShell, whatever it was packed on.
+/// Builds the installable module from the files in module/ and the help in docs/reference/cmdlets. The assemblies that PowerShell loads go
+/// to bin/, their dependencies to bin/deps/ (a separate load context), and the agent for playgrounds to bin/agent/. The assemblies are
+/// portable, so the cmdlets do not depend on the system that packed them.
 /// </summary>
 sealed partial class Packer(Repository repository, TextWriter log)
 {
@@ -29,7 +29,7 @@ sealed partial class Packer(Repository repository, TextWriter log)
     {
         if (await new NativeAgent(repository, log).FindAsync(cancellationToken) is not { } agent)
         {
-            log.WriteLine("no Debian package: it is made of the native agent");
+            log.WriteLine("skipping the Debian package: it requires the native agent");
         }
         else if (await new DebianPackage(repository, log).BuildAsync(agent, cancellationToken) is { } package)
         {
@@ -55,7 +55,7 @@ sealed partial class Packer(Repository repository, TextWriter log)
 
         await StampAsync(Path.Combine(target, "PgCluster.psd1"), cancellationToken);
 
-        HelpWriter.Write(repository.Path("docs", "cmdlets.md"), Path.Combine(target, "en-US", "PgCluster.Cmdlets.dll-Help.xml"));
+        HelpWriter.Write(repository.Path("docs", "reference", "cmdlets"), Path.Combine(target, "en-US", "PgCluster.Cmdlets.dll-Help.xml"));
 
         var bin = Path.Combine(target, "bin");
         var staged = Path.Combine(bin, "deps");
@@ -65,11 +65,11 @@ sealed partial class Packer(Repository repository, TextWriter log)
             File.Move(Path.Combine(staged, assembly), Path.Combine(bin, assembly));
         }
 
-        // PowerShell has its own; a second one would make our cmdlets no cmdlets.
+        // PowerShell supplies this assembly. With a second copy, it would not recognize our classes as cmdlets.
         if (File.Exists(Path.Combine(staged, "System.Management.Automation.dll")))
         {
             throw new BuildException(
-                "the closure of PgCluster.Cmdlets holds System.Management.Automation.dll: PowerShellStandard.Library must be compile-only");
+                "the output of PgCluster.Cmdlets contains System.Management.Automation.dll; PowerShellStandard.Library must be compile-only");
         }
     }
 
@@ -151,7 +151,7 @@ sealed partial class Packer(Repository repository, TextWriter log)
         var matches = ModuleVersion().Count(text);
         if (matches != 1)
         {
-            throw new BuildException($"{manifest} has {matches} lines ModuleVersion = '…', one was expected");
+            throw new BuildException($"{manifest} has {matches} ModuleVersion lines; expected exactly one");
         }
 
         await File.WriteAllTextAsync(manifest, ModuleVersion().Replace(text, $"${{key}}'{repository.Version}'"), cancellationToken);

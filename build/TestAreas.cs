@@ -10,7 +10,7 @@ static class TestAreas
     static readonly Dictionary<string, string[]> Listed = new(StringComparer.Ordinal)
     {
         ["module/"] = ["Module"],
-        ["docs/cmdlets.md"] = ["Module"],
+        ["docs/reference/cmdlets/"] = ["Module"],
         ["docs/how-to/certificates.md"] = ["Install"],
         ["docs/tutorial/first-cluster.md"] = ["Install"],
         ["docs/how-to/manual-setup.md"] = ["Install"],

@@ -67,7 +67,7 @@ Describe 'Every cmdlet' {
     }
 
     It 'has help in plain words, without Markdown' {
-        $odd = '`|All when it is not given|without wildcard|\bmend\b|comes?\s+to work|be followed|is so already|warned of'
+        $odd = '`|All when it is not given|without wildcard\b|\bmend\b|comes?\s+to work|be followed|is so already|warned of'
         (Get-ChildItem (Join-Path $module.ModuleBase 'en-US') | Select-String $odd).Line | Should -BeNullOrEmpty
         Get-Help Get-PgCluster -Examples | Out-String | Should -Match '\n\s*\n\s*Example 2'
     }
@@ -122,12 +122,12 @@ Describe 'Connecting' {
 
     It 'says what is missing in the first minute' {
         (Get-ErrorOf { Connect-PgCluster }).ErrorDetails.RecommendedAction | Should -Match 'New-PgPlayground'
-        "$(Get-ErrorOf { Connect-PgCluster pester-shpo })" | Should -Match 'there are .*pester-shop'
+        "$(Get-ErrorOf { Connect-PgCluster pester-shpo })" | Should -Match 'available: .*pester-shop'
         "$(Get-ErrorOf { 'pg01' | Restart-PgClusterNode -ErrorAction Stop })" | Should -Match '-Name'
-        "$(Get-ErrorOf { Get-PgDaemon x -ConfigFile $shop -ErrorAction Stop 3> $null })" | Should -Match 'no daemon answers'
+        "$(Get-ErrorOf { Get-PgDaemon x -ConfigFile $shop -ErrorAction Stop 3> $null })" | Should -Match 'no daemon responds'
         Set-Content "$TestDrive/bare.toml" "[cluster]`nname = 'bare'`n[etcd]`nendpoints = ['http://127.0.0.1:1']"
         $null = Connect-PgCluster "$TestDrive/bare.toml" -WarningVariable warnings 3> $null
-        "$warnings" | Should -Match 'names no nodes'
+        "$warnings" | Should -Match 'lists no nodes'
     }
 
     It 'lists the sessions, and changes the default' {

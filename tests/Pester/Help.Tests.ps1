@@ -15,6 +15,38 @@ BeforeAll {
     $module = Import-Module (Get-PackedModule) -PassThru
 }
 
+Describe 'The reference in docs/reference/cmdlets' {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'CmdletPages.ps1')
+
+        function Assert-Current([string] $File, [scriptblock] $Refresh) {
+            $path = Join-Path $PageFolder $File
+            $page = (Get-Content -Raw $path).ReplaceLineEndings("`n")
+            $expected = & $Refresh $page
+            if ($env:UPDATE_REFERENCE -eq '1') {
+                Set-Content -Path $path -Value $expected -NoNewline
+            }
+            else {
+                $page | Should -BeExactly $expected -Because "$File must match the code: run UPDATE_REFERENCE=1 ./build.sh test --for Module"
+            }
+        }
+    }
+
+    It 'has a current page for <Name>' -ForEach $cases {
+        Assert-Current "$name.md" { Format-CmdletPage (Get-Command $name) $args[0] }
+    }
+
+    It 'has a current index' {
+        Assert-Current README.md { Format-CmdletIndex $args[0] }
+    }
+
+    It 'has one page and one row in the index for each cmdlet, and no others' {
+        $names = $module.ExportedCmdlets.Keys | Sort-Object
+        (Get-ChildItem $PageFolder -Exclude README.md).BaseName | Sort-Object | Should -Be $names
+        [regex]::Matches((Get-Content -Raw "$PageFolder/README.md"), '(?m)(?<=^\| \[)[\w-]+').Value | Sort-Object | Should -Be $names
+    }
+}
+
 Describe 'The help of <Name>' -ForEach $cases {
     BeforeAll {
         $command = Get-Command $name
@@ -55,6 +87,17 @@ Describe 'The help of <Name>' -ForEach $cases {
         }
     }
 
+    It 'has the syntax of each parameter set' {
+        $documented = foreach ($item in $help.Syntax.SyntaxItem) {
+            ($item.Parameter | ForEach-Object { "$($_.Name):$($_.Required):$($_.Position)" } | Sort-Object) -join ' '
+        }
+        $actual = foreach ($set in $command.ParameterSets) {
+            ($set.Parameters | Where-Object Name -NotIn ([Management.Automation.PSCmdlet]::CommonParameters) |
+                ForEach-Object { "$($_.Name):$($_.IsMandatory):$($_.Position -ge 0 ? $_.Position : 'named')" } | Sort-Object) -join ' '
+        }
+        $documented | Sort-Object | Should -Be ($actual | Sort-Object)
+    }
+
     It 'has no parameter that the cmdlet does not have' {
         $known = @($command.Parameters.Keys)
         foreach ($parameter in $help.Parameters.Parameter.Name) {
@@ -80,7 +123,8 @@ Describe 'The help of <Name>' -ForEach $cases {
         $documented.Type.Name | Should -Be $expected
 
         $set = @($metadata.ParameterSets.Values)[0]
-        $documented.Required | Should -Be "$($set.IsMandatory)".ToLowerInvariant()
+        $mandatoryIn = @($command.ParameterSets.Parameters | Where-Object { $_.Name -eq $parameter -and $_.IsMandatory })
+        $documented.Required | Should -Be "$($mandatoryIn.Count -eq $command.ParameterSets.Count)".ToLowerInvariant()
         $documented.Position | Should -Be $(if ($set.Position -ge 0) { "$($set.Position)" } else { 'named' })
         $documented.PipelineInput | Should -Be $(switch ($true) {
                 ($set.ValueFromPipeline -and $set.ValueFromPipelineByPropertyName) { 'True (ByPropertyName, ByValue)'; break }

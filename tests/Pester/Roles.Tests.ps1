@@ -31,8 +31,9 @@ Describe 'Get-PgRolePlan, on paper' {
             $output = & ([scriptblock]::Create($code))
             $output | Should -Not -BeNullOrEmpty
             switch -Wildcard ($title) {
-                'Try a topology*' { (Get-Shown $output) | Should -Be 'pg03 Spare-Voter, pg02 Spare-StandBy' }
-                'See what the loss*' { $output.Node | Should -Be 'pg04', 'pg03' }
+                '*Evaluate a topology*' { (Get-Shown $output) | Should -Be 'pg03 Spare-Voter, pg02 Spare-StandBy' }
+                '*Simulate the loss*' { $output.Node | Should -Be 'pg04', 'pg03' }
+                default { throw "the example '$title' has no expected result" }
             }
         }
 
@@ -94,11 +95,11 @@ Describe 'Get-PgRolePlan, on paper' {
             $alone = $members | Select-Object -First 3
             $strict = $alone | Get-PgRolePlan
             $strict.Changes | Should -BeNullOrEmpty
-            $strict.Warnings | Should -Contain 'pg03 is offline and stays a voter: nobody can take its place'
+            $strict.Warnings | Should -Contain 'pg03 is offline but stays a synchronous candidate, because no node can replace it'
             $relaxed = $alone | Get-PgRolePlan -Mode Relaxed
             (Get-Shown $relaxed) | Should -Be 'pg03 Voter-Spare'
             $relaxed.Changes[0].Degrades | Should -BeTrue
-            $relaxed.Warnings[0] | Should -Match '^pg03 is offline and nobody can take its place: dropped'
+            $relaxed.Warnings[0] | Should -Match '^pg03 is offline and no node can replace it, so commits continue'
         }
 
         It 'plans a handover' {
@@ -118,11 +119,11 @@ Describe 'Get-PgRolePlan, on paper' {
 
     Context 'What is refused' {
         It 'ends everything for one member that is wrong: <What>' -ForEach @(
-            @{ What = 'a field misspelt'; Member = @{ name = 'pg02'; wieght = 3 }; Message = "pg02 has a field 'wieght'" }
+            @{ What = 'a field misspelt'; Member = @{ name = 'pg02'; wieght = 3 }; Message = "pg02 has an unknown field 'wieght'" }
             @{ What = 'a role that is none'; Member = @{ name = 'pg02'; role = 'leader' }; Message = "role of pg02 is 'leader'" }
             @{ What = 'no name'; Member = @{ role = 'spare' }; Message = 'a member has no name' }
             @{ What = 'text'; Member = '[{ "name": "pg02" }]'; Message = 'ConvertFrom-Json' }
-            @{ What = 'a name that is there'; Member = @{ name = 'pg01' }; Message = 'pg01 is there twice' }
+            @{ What = 'a name that is there'; Member = @{ name = 'pg01' }; Message = 'pg01 is listed twice' }
         ) {
             $failure = Get-ErrorOf { @{ name = 'pg01'; role = 'primary' }, $member | Get-PgRolePlan }
             $failure.FullyQualifiedErrorId | Should -Be 'InvalidArgument,PgCluster.Commands.GetPgRolePlanCommand'
@@ -134,7 +135,7 @@ Describe 'Get-PgRolePlan, on paper' {
             (Get-ErrorOf { $three | Get-PgRolePlan -Handover pg09 }).FullyQualifiedErrorId | Should -Match '^NodeNotFound,'
             $failure = Get-ErrorOf { Get-PgRolePlan (Join-Path $TestDrive 'nowhere.json') }
             $failure.FullyQualifiedErrorId | Should -Match '^InvalidArgument,'
-            $failure.Exception.Message | Should -Match 'nowhere\.json cannot be read'
+            $failure.Exception.Message | Should -Match 'could not read .*nowhere\.json'
             $file = Join-Path $TestDrive 'wrong.json'
             Set-Content -Path $file -Value '[ { "name": '
             (Get-ErrorOf { Get-PgRolePlan $file }).Exception.Message | Should -Match 'wrong\.json: not valid JSON'
@@ -150,14 +151,14 @@ Describe 'Get-PgRolePlan, on paper' {
     Context 'How it looks' {
         It 'shows the changes, every member with its reason, and warnings' {
             $text = $lost | ConvertFrom-Json | Get-PgRolePlan | Out-String -Width 200
-            $text | Should -Match '3 voters and 3 non-voting standbys, Strict: 2 changes'
-            $text | Should -Match '(?m)^\s*1 pg04\s+StandBy -> Voter\s+only 2 of 3 requested voters'
-            $text | Should -Match '(?m)^pg05\s+StandBy\s+True\s+0\s+is a non-voting standby already; no voter'
+            $text | Should -Match '3 in role Voter and 3 in role StandBy, Strict: 2 changes'
+            $text | Should -Match '(?m)^\s*1 pg04\s+StandBy -> Voter\s+.*only 2 of 3 requested'
+            $text | Should -Match '(?m)^pg05\s+StandBy\s+True\s+0\s+stays a StandBy; not a synchronous candidate'
             $text = $three | Get-PgRolePlan -Handover pg01 | Out-String -Width 200
-            $text | Should -Match 'pg01 hands over, Strict: 1 change\r?\n'
-            $text | Should -Match 'Warning: pg01 stays a voter'
+            $text | Should -Match 'Drain of pg01, Strict: 1 change\r?\n'
+            $text | Should -Match 'Warning: pg01 stays a synchronous candidate'
             $text | Should -Match 'becomes the primary'
-            ($three | Get-PgRolePlan | Out-String) | Should -Match 'nothing is to be done'
+            ($three | Get-PgRolePlan | Out-String) | Should -Match 'no changes'
         }
 
         It 'shows a copy from another process in the same way' {
@@ -196,7 +197,7 @@ Describe 'pgcluster roles plan' {
         $file = Join-Path $TestDrive 'three.json'
         $three | ConvertTo-Json | Set-Content -Path $file
         $text = & $program.FullName roles plan $file --handover pg03 2>&1 | Out-String
-        $text | Should -Match 'warning: pg03 stays a voter'
+        $text | Should -Match 'warning: pg03 stays a synchronous candidate'
         $text | Should -Match 'nothing is to be done'
         $text = & $program.FullName roles plan $file --handover pg03 --mode relaxed 2>&1 | Out-String
         $text | Should -Match 'Voter -> Spare'

@@ -5,7 +5,7 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Add-PgClusterNode</c>: makes a host a standby of the cluster. Its agent makes the copy by itself.</summary>
+/// <summary>Adds a host to the cluster as a standby.</summary>
 [Cmdlet(
     VerbsCommon.Add, "PgClusterNode", DefaultParameterSetName = Prepared, SupportsShouldProcess = true,
     ConfirmImpact = ConfirmImpact.Medium)]
@@ -17,73 +17,84 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
 
     private string? _package;
 
-    /// <summary>The node's name.</summary>
+    /// <summary>The name of the node, which is also its <c>application_name</c> for replication.</summary>
     [Parameter(Mandatory = true, Position = 0)]
     [ValidateNotNullOrEmpty]
     public string Name { get; set; } = "";
 
-    /// <summary>Host of its PostgreSQL, as the other nodes and the poolers reach it. With -Install: host or user@host for ssh.</summary>
+    /// <summary>
+    /// The address at which the other nodes and the poolers reach the node's PostgreSQL. With <c>-Install</c>, this is the ssh destination
+    /// (<c>host</c> or <c>user@host</c>), and the default is the node's name.
+    /// </summary>
     [Parameter(Mandatory = true, Position = 1, ParameterSetName = Prepared)]
     [Parameter(Position = 1, ParameterSetName = Installing)]
     [ValidateNotNullOrEmpty]
     [Alias("Host")]
     public string HostName { get; set; } = "";
 
-    /// <summary>TCP port of its PostgreSQL.</summary>
+    /// <summary>The port of the node's PostgreSQL.</summary>
     [Parameter(ParameterSetName = Prepared)]
     public int Port { get; set; } = 5432;
 
-    /// <summary>PostgreSQL's data directory on the node: missing or empty, or of this very cluster.</summary>
+    /// <summary>
+    /// The absolute path of the data directory on the node. It must be missing, be empty or belong to this cluster. Its parent directory
+    /// must exist. With <c>-Install</c>, the default is the primary's path.
+    /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = Prepared)]
     [Parameter(ParameterSetName = Installing)]
     [ValidateNotNullOrEmpty]
     public string DataDirectory { get; set; } = "";
 
-    /// <summary>Where its agent serves the agent API: host:port; else port 8432 of its host.</summary>
+    /// <summary>The address of the agent's gRPC API, as <c>host:port</c>. The default is port 8432 on the node's host.</summary>
     [Parameter(ParameterSetName = Prepared)]
     [ValidateNotNullOrEmpty]
     public string? Agent { get; set; }
 
-    /// <summary>Where its agent serves health and metrics: host:port; else port 8433 of its host.</summary>
+    /// <summary>
+    /// The address of the agent's health and metrics endpoints, as <c>host:port</c>. The default is port 8433 on the node's host.
+    /// </summary>
     [Parameter(ParameterSetName = Prepared)]
     [ValidateNotNullOrEmpty]
     public string? Http { get; set; }
 
     /// <summary>
-    /// File that takes the server's output. The default is in /var/log/postgresql on Debian, else beside the data directory.
+    /// The PostgreSQL log file. The default is in <c>/var/log/postgresql</c> if the server's user can write there, and next to the data
+    /// directory otherwise.
     /// </summary>
     [Parameter(ParameterSetName = Prepared)]
     [ValidateNotNull]
     public string LogFile { get; set; } = "";
 
-    /// <summary>Rack, zone or site.</summary>
+    /// <summary>The rack, zone or site of the node.</summary>
     [Parameter]
     [ValidateNotNull]
     public string FailureDomain { get; set; } = "";
 
-    /// <summary>Preference among equals; higher is taken first.</summary>
+    /// <summary>
+    /// The priority of the node among otherwise equal candidates. The highest weight is preferred. Negative values are allowed.
+    /// </summary>
     [Parameter]
     public int Weight { get; set; }
 
-    /// <summary>The node must never be promoted.</summary>
+    /// <summary>Prevents the node from being promoted.</summary>
     [Parameter]
     public SwitchParameter NoFailover { get; set; }
 
-    /// <summary>Return as soon as the other agents know the node, before it streams.</summary>
+    /// <summary>Returns as soon as the other agents know the node, without waiting for it to stream.</summary>
     [Parameter]
     public SwitchParameter NoWait { get; set; }
 
-    /// <summary>Seconds the node may take until it streams.</summary>
+    /// <summary>The maximum number of seconds to wait until the node is streaming.</summary>
     [Parameter]
     [ValidateRange(1, 604800)]
     [Duration(InSeconds = true)]
     public double TimeoutSec { get; set; } = 3600;
 
-    /// <summary>Install and configure the host over ssh first.</summary>
+    /// <summary>Installs and configures the host over ssh first.</summary>
     [Parameter(Mandatory = true, ParameterSetName = Installing)]
     public SwitchParameter Install { get; set; }
 
-    /// <summary>The Debian package of PgCluster to install. The default is the module's.</summary>
+    /// <inheritdoc cref="NewPgClusterCommand.Package"/>
     [Parameter(ParameterSetName = Installing)]
     [ValidateNotNullOrEmpty]
     public string? Package { get; set; }

@@ -3,26 +3,28 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Compare-PgDatabase</c>: the objects that differ between two databases. Changes nothing.</summary>
+/// <summary>Lists the objects that differ between two databases.</summary>
 [Cmdlet(VerbsData.Compare, "PgDatabase")]
 [OutputType(typeof(DatabaseDifference))]
 public sealed class ComparePgDatabaseCommand : SwitchoverCmdlet
 {
-    /// <summary>Schemas to compare; all but the system's own when not given.</summary>
+    /// <inheritdoc cref="SwitchoverOptionsCmdlet.Schema"/>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[] Schema { get; set; } = [];
 
-    /// <summary>Tables to leave out, as schema.table with wildcards.</summary>
+    /// <inheritdoc cref="SwitchoverOptionsCmdlet.ExcludeTable"/>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[] ExcludeTable { get; set; } = [];
 
-    /// <summary>Do not compare owners.</summary>
+    /// <summary>Ignores the owners of objects and the privileges of the SQL role of <c>-TargetUri</c>.</summary>
     [Parameter]
     public SwitchParameter NoOwner { get; set; }
 
-    /// <summary>How much of the rows is compared as well; none when not given.</summary>
+    /// <summary>
+    /// <c>Sample</c> and <c>Full</c> also compare rows. The result is reliable only while neither database receives writes.
+    /// </summary>
     [Parameter]
     public SwitchoverVerify Verify { get; set; }
 

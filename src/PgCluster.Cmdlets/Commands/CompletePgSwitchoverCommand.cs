@@ -3,9 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>
-/// <c>Complete-PgSwitchover</c>: ends the way back of a switchover that has happened. The old database goes on refusing writes.
-/// </summary>
+/// <summary>Completes a database move by stopping reverse replication.</summary>
 [Cmdlet(VerbsLifecycle.Complete, "PgSwitchover", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(SwitchoverStatus))]
 public sealed class CompletePgSwitchoverCommand : SwitchoverCmdlet

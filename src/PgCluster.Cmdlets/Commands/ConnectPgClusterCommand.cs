@@ -5,7 +5,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Connect-PgCluster</c>: opens a cluster; it becomes the default of the runspace.</summary>
+/// <summary>Opens a session to a cluster and sets it as the default session.</summary>
 [Cmdlet(VerbsCommunications.Connect, "PgCluster")]
 [OutputType(typeof(PgClusterSession))]
 public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
@@ -14,29 +14,35 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     private RunspaceSessions _sessions = null!;
     private Dictionary<string, string> _overrides = [];
 
-    /// <summary>Configuration file of the cluster, or the name of a cluster in a configuration folder.</summary>
+    /// <summary>
+    /// The configuration file, or the name of a cluster whose file is in <c>~/.config/pgcluster</c> (<c>%APPDATA%\pgcluster</c> on Windows)
+    /// or <c>/etc/pgcluster</c>. The default is the file in the environment variable <c>PGCLUSTER_CONFIG_FILE</c>.
+    /// </summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [Alias("FullName")]
     [ArgumentCompleter(typeof(KnownClusterCompleter))]
     public string? ConfigFile { get; set; }
 
-    /// <summary>PEM file of the CA of agents and proxies.</summary>
+    /// <summary>The PEM file of the CA that signs the certificates of agents, proxies and clients. Overrides <c>tls.ca_file</c>.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? TlsCaFile { get; set; }
 
-    /// <summary>PEM file of this side's certificate.</summary>
+    /// <summary>The PEM file of your client certificate. Overrides <c>tls.cert_file</c>.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? TlsCertFile { get; set; }
 
-    /// <summary>PEM file of its key.</summary>
+    /// <summary>The PEM file of your client certificate's private key. Overrides <c>tls.key_file</c>.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? TlsKeyFile { get; set; }
 
-    /// <summary>Options that outrank environment and file, by their path.</summary>
+    /// <summary>
+    /// Configuration options that override the environment and the file, for example <c>@{ 'failover.pause_timeout' = '2s' }</c>.
+    /// <c>New-PgClusterConfig</c> prints all options.
+    /// </summary>
     [Parameter]
     [ValidateNotNull]
     [ArgumentCompleter(typeof(OptionCompleter))]

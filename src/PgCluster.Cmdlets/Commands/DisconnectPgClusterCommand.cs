@@ -3,14 +3,14 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Disconnect-PgCluster</c>: closes a session.</summary>
+/// <summary>Closes a cluster session.</summary>
 [Cmdlet(VerbsCommunications.Disconnect, "PgCluster")]
 [OutputType(typeof(void))]
 public sealed class DisconnectPgClusterCommand : AsyncPgCmdlet
 {
     private RunspaceSessions _sessions = null!;
 
-    /// <summary>The session, or the name of a connected cluster; the default one when not given.</summary>
+    /// <summary>The session to close, or the name of a connected cluster. If omitted, the default session is closed.</summary>
     [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [SessionFromName]
     [ArgumentCompleter(typeof(SessionCompleter))]

@@ -5,7 +5,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Export-PgClusterReport</c>: one HTML file of an operation, a check or a month.</summary>
+/// <summary>Writes an HTML report of an operation, a health check or a month of history.</summary>
 [Cmdlet(VerbsData.Export, "PgClusterReport", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Low)]
 [OutputType(typeof(FileInfo))]
 public sealed class ExportPgClusterReportCommand : ClusterCmdlet
@@ -14,22 +14,22 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
     private ClusterReport _report = null!;
     private string _path = "";
 
-    /// <summary>File to write.</summary>
+    /// <summary>The HTML file to write.</summary>
     [Parameter(Mandatory = true, Position = 0)]
     [ValidateNotNullOrEmpty]
     public string Path { get; set; } = "";
 
-    /// <summary>Reports of operations, what Measure-PgWriteGap saw, or checks.</summary>
+    /// <summary>Operation reports, the result of <c>Measure-PgWriteGap</c>, or checks. Other objects are skipped with a warning.</summary>
     [Parameter(ValueFromPipeline = true)]
     [ValidateNotNull]
     public PSObject[]? InputObject { get; set; }
 
-    /// <summary>Report this month of the history; any day of it will do.</summary>
+    /// <summary>The month to report, in UTC. Specify a month such as <c>2026-03</c>, or any date in that month.</summary>
     [Parameter]
     [Month]
     public DateTime? Month { get; set; }
 
-    /// <summary>Overwrite the file when it is there.</summary>
+    /// <summary>Overwrites an existing file.</summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

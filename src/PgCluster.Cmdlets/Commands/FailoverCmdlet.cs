@@ -6,22 +6,36 @@ namespace PgCluster.Commands;
 /// <summary>What asking for a failover and asking whether it may run have in common.</summary>
 public abstract class FailoverCmdlet : ClusterCmdlet
 {
-    /// <summary>The node to promote; the best candidate when not given.</summary>
+    /// <summary>
+    /// The node to promote. The default is the best candidate. Synchronous standbys rank above potential ones, and those above asynchronous
+    /// ones. Ties are decided by the highest weight, then by a failure domain other than the old primary's, then by the least lag. In a
+    /// forced failover, the most advanced WAL position ranks first.
+    /// </summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string? Target { get; set; }
 
-    /// <summary>Go on although the primary is gone. Allows no loss and silences no question.</summary>
+    /// <summary>
+    /// Requests a forced failover, for a primary that is down or unresponsive. This switch does not allow data loss (see
+    /// <c>-AllowDataLoss</c>) and does not skip the confirmation prompt.
+    /// </summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 
-    /// <summary>Go on although nobody can vouch for every acknowledged commit.</summary>
+    /// <summary>
+    /// Allows a forced failover when no standby is known to have every acknowledged commit. Commits that did not reach the new primary are
+    /// lost.
+    /// </summary>
     [Parameter]
     public SwitchParameter AllowDataLoss { get; set; }
 
-    /// <summary>What to do with sessions that would keep a pooler from pausing.</summary>
+    /// <summary>
+    /// How to handle sessions whose open transactions would delay the pause of a pooler. <c>Wait</c> waits for them for up to
+    /// <c>failover.pause_timeout</c>. <c>Abort</c> refuses the failover before any pooler is paused. <c>Terminate</c> terminates them after
+    /// half of <c>failover.pause_timeout</c>.
+    /// </summary>
     [Parameter]
     public BlockerPolicy BlockerPolicy { get; set; }
 

@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgCluster</c>: one cluster at a glance, or many, asked at the same time.</summary>
+/// <summary>Returns a status summary of one or more clusters.</summary>
 [Cmdlet(VerbsCommon.Get, "PgCluster")]
 [OutputType(typeof(ClusterSummary))]
 public sealed class GetPgClusterCommand : ClusterCmdlet
@@ -14,7 +14,9 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     private IReadOnlyList<PgClusterSession> _open = [];
 
     /// <summary>
-    /// Names of clusters that are connected or have a file in a configuration folder, wildcards allowed. The worst comes first.
+    /// The names of clusters that are connected or have a file in a configuration folder (see <c>Connect-PgCluster</c>). The clusters are
+    /// queried in parallel, and the least healthy is listed first. An unreadable file causes an error, but the other clusters are still
+    /// returned.
     /// </summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
@@ -22,13 +24,13 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(KnownClusterCompleter))]
     public string[]? Name { get; set; }
 
-    /// <summary>Clusters that are asked at the same time.</summary>
+    /// <summary>The maximum number of clusters to query in parallel.</summary>
     [Parameter]
     [ValidateRange(1, 1024)]
     public int ThrottleLimit { get; set; } = 64;
 
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override void PrepareBegin()

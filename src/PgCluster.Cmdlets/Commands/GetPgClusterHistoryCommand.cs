@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgClusterHistory</c>: past operations, newest first.</summary>
+/// <summary>Returns the reports of past operations, newest first.</summary>
 [Cmdlet(VerbsCommon.Get, "PgClusterHistory", DefaultParameterSetName = RangeSet)]
 [OutputType(typeof(OperationReport))]
 public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
@@ -11,26 +11,26 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
     private const string RangeSet = "Range";
     private const string IdSet = "Id";
 
-    /// <summary>Ids of operations, wildcards allowed.</summary>
+    /// <summary>The ids of the operations. An id without wildcards must exist in the history.</summary>
     [Parameter(Mandatory = true, ParameterSetName = IdSet, Position = 0)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     public string[] Id { get; set; } = [];
 
-    /// <summary>Only so many from the beginning: the newest.</summary>
+    /// <summary>Returns only this number of the newest entries.</summary>
     [Parameter(ParameterSetName = RangeSet)]
     [ValidateRange(0, int.MaxValue)]
     [Alias("Newest")]
     public int? First { get; set; }
 
-    /// <summary>Only so many from the end: the oldest.</summary>
+    /// <summary>Returns only this number of the oldest entries.</summary>
     [Parameter(ParameterSetName = RangeSet)]
     [ValidateRange(0, int.MaxValue)]
     [Alias("Oldest")]
     public int? Last { get; set; }
 
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

@@ -3,35 +3,38 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgClusterLog</c>: what agents and servers logged, in one order of time.</summary>
+/// <summary>Returns the agent and PostgreSQL logs of all nodes, merged by time.</summary>
 [Cmdlet(VerbsCommon.Get, "PgClusterLog")]
 [OutputType(typeof(ClusterLogEntry))]
 public sealed class GetPgClusterLogCommand : ClusterCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed.</summary>
+    /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Name { get; set; }
 
-    /// <summary>The operation to look around.</summary>
+    /// <summary>An operation report. The cmdlet returns the log entries from the time of that operation.</summary>
     [Parameter(ValueFromPipeline = true)]
     [ValidateNotNull]
     public OperationReport? Operation { get; set; }
 
-    /// <summary>How far to look back; with an operation, before and after it.</summary>
+    /// <summary>
+    /// The period to return, ending now. The default is 5m. With <c>-Operation</c>, this is the margin before and after the operation, and
+    /// the default is 15s.
+    /// </summary>
     [Parameter]
     [Duration]
     public TimeSpan? Duration { get; set; }
 
-    /// <summary>Whose lines.</summary>
+    /// <summary>The logs to read.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public LogSource[] Source { get; set; } = [LogSource.Agent, LogSource.Postgres];
 
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgClusterNode</c>: the nodes; one that does not answer is a row with a state.</summary>
+/// <summary>Returns the role, state and replication lag of each node.</summary>
 [Cmdlet(VerbsCommon.Get, "PgClusterNode")]
 [OutputType(typeof(ClusterNode))]
 public sealed class GetPgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed; all when not given.</summary>
+    /// <summary>The names of the nodes. The default is all nodes. A name without wildcards must match a node.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]

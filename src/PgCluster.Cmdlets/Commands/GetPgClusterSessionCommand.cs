@@ -3,14 +3,14 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgClusterSession</c>: the sessions that are open in this runspace, oldest first.</summary>
+/// <summary>Lists the cluster sessions that are open in this runspace.</summary>
 [Cmdlet(VerbsCommon.Get, "PgClusterSession")]
 [OutputType(typeof(PgClusterSession))]
 public sealed class GetPgClusterSessionCommand : AsyncPgCmdlet
 {
     private PgClusterSession[] _open = [];
 
-    /// <summary>Names of clusters, wildcards allowed; all when not given.</summary>
+    /// <summary>The names of the clusters. The default is all connected clusters. A name without wildcards must match a session.</summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]

@@ -3,26 +3,29 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgConnectionString</c>: an application's connection string over all poolers, with timeouts for a failover.</summary>
+/// <summary>Returns a connection string that lets an application survive a failover.</summary>
 [Cmdlet(VerbsCommon.Get, "PgConnectionString")]
 [OutputType(typeof(string))]
 public sealed class GetPgConnectionStringCommand : ClusterCmdlet
 {
-    /// <summary>The syntax of the string.</summary>
+    /// <summary>The format of the string. <c>Libpq</c> is a URI that also works with psql and psycopg.</summary>
     [Parameter(Position = 0)]
     public ClientDriver Driver { get; set; }
 
-    /// <summary>The database; postgres.database when not given.</summary>
+    /// <summary>The name of the database in the poolers. The default is <c>postgres.database</c>.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Database { get; set; }
 
-    /// <summary>The application's role; left out when not given.</summary>
+    /// <summary>The application's SQL role. By default, the string contains no user name.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? User { get; set; }
 
-    /// <summary>Path of the CA's certificate on the application's host; it is not resolved on this machine.</summary>
+    /// <summary>
+    /// The path of the CA certificate on the application's host, which the driver uses to verify the poolers. The default is
+    /// <c>tls.ca_file</c> if the poolers offer TLS.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? CaFile { get; set; }

@@ -3,12 +3,15 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgDaemon</c>: the processes of supervise, proxy and observe on every machine that answers.</summary>
+/// <summary>Lists the running agents, proxies and observers.</summary>
 [Cmdlet(VerbsCommon.Get, "PgDaemon")]
 [OutputType(typeof(ClusterDaemon))]
 public sealed class GetPgDaemonCommand : DaemonCmdlet
 {
-    /// <summary>Names of daemons, wildcards allowed; all when not given.</summary>
+    /// <summary>
+    /// The names of the daemons: <c>supervise-NODE</c>, <c>proxy-POOLER</c> or <c>observe-NAME</c>. The default is all daemons. A name
+    /// without wildcards must match a daemon.
+    /// </summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]

@@ -3,14 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>
-/// <c>Get-PgNodeHealth</c>: each node's health as seen from here, as the observers agree, and as an administrator decided.
-/// </summary>
+/// <summary>Returns the local, consensus and administrative health of each node.</summary>
 [Cmdlet(VerbsCommon.Get, "PgNodeHealth")]
 [OutputType(typeof(NodeHealth))]
 public sealed class GetPgNodeHealthCommand : ClusterCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed; all when not given.</summary>
+    /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]

@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgPlayground</c>: the playgrounds on this machine.</summary>
+/// <summary>Lists the playgrounds on this machine.</summary>
 [Cmdlet(VerbsCommon.Get, "PgPlayground")]
 [OutputType(typeof(PlaygroundInfo))]
 public sealed class GetPgPlaygroundCommand : PlaygroundCmdlet
 {
-    /// <summary>Names of playgrounds, wildcards allowed; all when not given.</summary>
+    /// <summary>The names of the playgrounds. The default is all playgrounds. A name without wildcards must match a playground.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]

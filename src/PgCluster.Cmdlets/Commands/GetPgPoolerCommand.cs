@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgPooler</c>: the poolers; one that does not answer is a row with a state.</summary>
+/// <summary>Returns the state of each pooler (PgBouncer).</summary>
 [Cmdlet(VerbsCommon.Get, "PgPooler")]
 [OutputType(typeof(PoolerInfo))]
 public sealed class GetPgPoolerCommand : PoolerCmdlet
 {
-    /// <summary>Names of poolers, wildcards allowed; all when not given.</summary>
+    /// <summary>The names of the poolers. The default is all poolers. A name without wildcards must match a pooler.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]

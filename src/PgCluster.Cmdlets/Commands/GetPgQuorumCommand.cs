@@ -3,13 +3,13 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgQuorum</c>: who votes on the nodes' health, how many are needed and who is missing.</summary>
+/// <summary>Returns the health observers, the number of votes required and the missing observers.</summary>
 [Cmdlet(VerbsCommon.Get, "PgQuorum")]
 [OutputType(typeof(QuorumStatus))]
 public sealed class GetPgQuorumCommand : ClusterCmdlet
 {
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

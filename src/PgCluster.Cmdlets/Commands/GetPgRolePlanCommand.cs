@@ -5,7 +5,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgRolePlan</c>: which members should vote, stream and be spare, worked out on paper.</summary>
+/// <summary>Calculates which nodes should be synchronous candidates, asynchronous standbys or spares.</summary>
 [Cmdlet(VerbsCommon.Get, "PgRolePlan", DefaultParameterSetName = MemberSet)]
 [OutputType(typeof(RolePlan))]
 public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
@@ -16,36 +16,42 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     private readonly List<RoleMember> _members = [];
     private string? _path;
 
-    /// <summary>A member: a node of Get-PgClusterNode, or an object or a hashtable with the fields of a RoleMember.</summary>
+    /// <summary>A node from <c>Get-PgClusterNode</c>, or an object or hashtable with the fields of a member.</summary>
     [Parameter(Mandatory = true, ValueFromPipeline = true, ParameterSetName = MemberSet)]
     [ValidateNotNull]
     public PSObject InputObject { get; set; } = null!;
 
-    /// <summary>JSON file with the members.</summary>
+    /// <summary>A JSON file that contains an array of members, or an object with an array named <c>members</c> or <c>nodes</c>.</summary>
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = PathSet)]
     [ValidateNotNullOrEmpty]
     public string Path { get; set; } = null!;
 
-    /// <summary>How many voters there are to be, the primary among them.</summary>
+    /// <summary>The number of nodes that should have the role <c>Voter</c>, including the primary.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
     public int Voters { get; set; } = new RoleRequest().Voters;
 
-    /// <summary>How many non-voting standbys there are to be.</summary>
+    /// <summary>The number of nodes that should have the role <c>StandBy</c>.</summary>
     [Parameter]
     [ValidateRange(0, int.MaxValue)]
     public int StandBys { get; set; } = new RoleRequest().StandBys;
 
-    /// <summary>What becomes of a voter that is offline when nobody can take its place.</summary>
+    /// <summary>
+    /// How to handle an offline <c>Voter</c> that has no replacement. <c>Strict</c> keeps it, so commits may block. <c>Relaxed</c> removes
+    /// it and adds a warning to the plan.
+    /// </summary>
     [Parameter]
     public RoleMode Mode { get; set; }
 
-    /// <summary>The member that is to hand over what it does.</summary>
+    /// <summary>
+    /// Plans the drain of this member instead. Another member takes its role, and it becomes a <c>Spare</c>. If it is the primary, the plan
+    /// includes a failover.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Handover { get; set; }
 
-    /// <summary>Most changes of the plan.</summary>
+    /// <summary>The maximum number of changes in the plan. <c>IsComplete</c> is false if more changes are needed.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
     public int MaxSteps { get; set; } = new RoleRequest().MaxSteps;

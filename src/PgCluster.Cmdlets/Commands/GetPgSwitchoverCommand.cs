@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgSwitchover</c>: where a switchover stands.</summary>
+/// <summary>Returns the status of a database move.</summary>
 [Cmdlet(VerbsCommon.Get, "PgSwitchover")]
 [OutputType(typeof(SwitchoverStatus))]
 public sealed class GetPgSwitchoverCommand : SwitchoverCmdlet

@@ -3,17 +3,17 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgSwitchoverLog</c>: the messages by which the nodes of a switchover agree, oldest first.</summary>
+/// <summary>Returns the coordination log of a database move.</summary>
 [Cmdlet(VerbsCommon.Get, "PgSwitchoverLog")]
 [OutputType(typeof(SwitchoverLogEntry))]
 public sealed class GetPgSwitchoverLogCommand : SwitchoverCmdlet
 {
-    /// <summary>Only messages behind this one's id.</summary>
+    /// <summary>Returns only messages whose id is greater than this value.</summary>
     [Parameter]
     [ValidateRange(0L, long.MaxValue)]
     public long After { get; set; }
 
-    /// <summary>Only the last so many.</summary>
+    /// <summary>Returns only this number of the newest messages. The default is all messages.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
     public int Last { get; set; } = int.MaxValue;

@@ -3,27 +3,30 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgSyncedNode</c>: a node to read from that is as far as the read needs.</summary>
+/// <summary>Returns a standby whose replication lag is within the given limits.</summary>
 [Cmdlet(VerbsCommon.Get, "PgSyncedNode")]
 [OutputType(typeof(SyncedNode))]
 public sealed class GetPgSyncedNodeCommand : ClusterCmdlet
 {
-    /// <summary>Bytes of WAL it may have left to replay.</summary>
+    /// <summary>The maximum replay lag in bytes of WAL. If you specify no limit at all, <c>failover.max_lag</c> applies.</summary>
     [Parameter]
     [ValidateRange(0, long.MaxValue)]
     public long? MaxLagBytes { get; set; }
 
-    /// <summary>Seconds that its replay may be behind the primary.</summary>
+    /// <summary>The maximum replay lag in seconds.</summary>
     [Parameter]
     [ValidateRange(0.0, 86400.0)]
     [Duration(InSeconds = true)]
     public double? MaxLagSec { get; set; }
 
-    /// <summary>A position it has to have replayed.</summary>
+    /// <summary>
+    /// An LSN that the node must have replayed, such as <c>16/B374D848</c>. To read your own writes, pass the result of
+    /// <c>pg_current_wal_lsn()</c> after the commit.
+    /// </summary>
     [Parameter]
     public Lsn? PastLsn { get; set; }
 
-    /// <summary>The primary and nobody else.</summary>
+    /// <summary>Returns the primary instead of a standby.</summary>
     [Parameter]
     public SwitchParameter ForcePrimary { get; set; }
 

@@ -3,41 +3,39 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>
-/// <c>Initialize-PgCluster</c>: takes a streaming cluster under management, without a restart of any server; or makes a new one.
-/// </summary>
+/// <summary>Adopts an existing replication cluster without a restart, or creates a new cluster.</summary>
 [Cmdlet(
     VerbsData.Initialize, "PgCluster", DefaultParameterSetName = "Adopt", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(OperationReport), typeof(PlanStep), typeof(PreflightCheck))]
 public sealed class InitializePgClusterCommand : MembershipCmdlet
 {
-    /// <summary>Make a new cluster: initdb on one node, copies on the others.</summary>
+    /// <summary>Creates a new cluster, with <c>initdb</c> on one node and base backups on the others.</summary>
     [Parameter(Mandatory = true, ParameterSetName = "New")]
     public SwitchParameter New { get; set; }
 
-    /// <summary>The node whose server is made first and leads; else the one of the highest weight.</summary>
+    /// <summary>The first primary of the new cluster. The default is the eligible node with the highest weight.</summary>
     [Parameter(ParameterSetName = "New", Position = 0)]
     [ValidateNotNullOrEmpty]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string Primary { get; set; } = "";
 
-    /// <summary>The new cluster's locale, as initdb takes it.</summary>
+    /// <summary>The locale for <c>initdb</c>. The default sorts by code point, which gives the same order on every host.</summary>
     [Parameter(ParameterSetName = "New")]
     [ValidateNotNullOrEmpty]
     public string Locale { get; set; } = "C.UTF-8";
 
-    /// <summary>The new cluster's encoding, as initdb takes it.</summary>
+    /// <summary>The encoding for <c>initdb</c>.</summary>
     [Parameter(ParameterSetName = "New")]
     [ValidateNotNullOrEmpty]
     public string Encoding { get; set; } = "UTF8";
 
-    /// <summary>Seconds that initdb may take, and then the copies until they stream.</summary>
+    /// <summary>The timeout in seconds for <c>initdb</c>, and again for the standbys to start streaming.</summary>
     [Parameter(ParameterSetName = "New")]
     [ValidateRange(1, 604800)]
     [Duration(InSeconds = true)]
     public double TimeoutSec { get; set; } = 600;
 
-    /// <summary>Return what was looked at, and change nothing.</summary>
+    /// <summary>Returns every preflight check with its evidence and remedy, and changes nothing.</summary>
     [Parameter]
     public SwitchParameter Check { get; set; }
 

@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Invoke-PgElection</c>: lets the best node lead a cluster that nobody leads; with -WhatIf shows who that would be.</summary>
+/// <summary>Promotes the best candidate in a cluster that has no leader.</summary>
 [Cmdlet(VerbsLifecycle.Invoke, "PgElection", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(ElectionOutlook), typeof(OperationReport))]
 public sealed class InvokePgElectionCommand : ClusterCmdlet
 {
-    /// <summary>Why; it goes to the history.</summary>
+    /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string Reason { get; set; } = "";

@@ -4,14 +4,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>
-/// <c>Invoke-PgFailover</c>: moves the primary role. Ctrl+C before the point of no return undoes; after it the run goes on to its end.
-/// </summary>
+/// <summary>Runs a planned failover to another node, which other PostgreSQL tools call a *switchover*.</summary>
 [Cmdlet(VerbsLifecycle.Invoke, "PgFailover", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class InvokePgFailoverCommand : FailoverCmdlet
 {
-    /// <summary>Why, for the history.</summary>
+    /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";

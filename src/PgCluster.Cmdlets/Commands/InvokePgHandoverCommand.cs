@@ -3,30 +3,30 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Invoke-PgHandover</c>: gives a node's role to the best other one, so that it can be stopped.</summary>
+/// <summary>Drains a node by moving its roles to other nodes, so that it can be stopped.</summary>
 [Cmdlet(VerbsLifecycle.Invoke, "PgHandover", SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class InvokePgHandoverCommand : ClusterCmdlet
 {
-    /// <summary>The node that hands over.</summary>
+    /// <summary>The name of the node.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string Name { get; set; } = "";
 
-    /// <summary>Why; others are told.</summary>
+    /// <inheritdoc cref="InvokePgMaintenanceCommand.Reason"/>
     [Parameter(Position = 1)]
     [ValidateNotNullOrEmpty]
     public string Reason { get; set; } = "drain";
 
-    /// <summary>How long all of it may take.</summary>
+    /// <summary>The timeout of the whole operation, from 1 second to 1 day.</summary>
     [Parameter]
     [Alias("TimeoutSec")]
     [Duration]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Go on although commits will wait for fewer standbys than the policy asks for, in mode protection too.</summary>
+    /// <inheritdoc cref="InvokePgMaintenanceCommand.Force"/>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

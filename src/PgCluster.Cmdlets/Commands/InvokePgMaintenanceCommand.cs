@@ -4,10 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>
-/// <c>Invoke-PgMaintenance</c>: runs a script block for each node while it is out of service, the primary last, and stops at the first that
-/// does not come back.
-/// </summary>
+/// <summary>Runs a script block for each node in turn, while that node is out of service.</summary>
 [Cmdlet(
     VerbsLifecycle.Invoke, "PgMaintenance", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High,
     DefaultParameterSetName = WorkFirst)]
@@ -24,7 +21,7 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     // Nodes come one by one through the pipeline, and their order is a question about all of them.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
-    /// <summary>Names of nodes, wildcards allowed.</summary>
+    /// <summary>The names of the nodes, or <c>*</c> for all nodes. A name without wildcards must match a node.</summary>
     [Parameter(
         ParameterSetName = NameFirst, Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
     [Parameter(ParameterSetName = WorkFirst, Mandatory = true, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
@@ -34,38 +31,50 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>The work. It runs on this machine, with the node as $_ and as its argument.</summary>
+    /// <summary>
+    /// The maintenance commands. The script block runs on this machine, and receives the node as <c>$_</c> and as its argument.
+    /// </summary>
     [Parameter(ParameterSetName = NameFirst, Mandatory = true, Position = 1)]
     [Parameter(ParameterSetName = WorkFirst, Mandatory = true, Position = 0)]
     public ScriptBlock ScriptBlock { get; set; } = null!;
 
-    /// <summary>Why; others are told.</summary>
+    /// <summary>The reason, which is shown to other operators and recorded in the cluster history.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string Reason { get; set; } = "maintenance";
 
-    /// <summary>The limit of each wait for a node.</summary>
+    /// <summary>The timeout of each wait for a node, from 1 second to 7 days. The script block has no timeout.</summary>
     [Parameter]
     [Alias("TimeoutSec")]
     [Duration]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromMinutes(15);
 
-    /// <summary>How long to wait for a node's client sessions to end.</summary>
+    /// <summary>
+    /// The maximum time to wait for client sessions to end. The cmdlet then continues, with a warning for each remaining session.
+    /// </summary>
     [Parameter]
     [Alias("DrainTimeoutSec")]
     [Duration]
     public TimeSpan DrainTimeout { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>A node is only back once its agent is a new process.</summary>
+    /// <summary>
+    /// Waits until the node's agent has restarted. Use this switch when the script block returns before a reboot has started.
+    /// </summary>
     [Parameter]
     public SwitchParameter WaitForRestart { get; set; }
 
-    /// <summary>Test writers that measure what clients feel.</summary>
+    /// <summary>
+    /// The number of test writers that measure the effect on clients, as in <c>Measure-PgWriteGap</c>. The writers create and drop a table
+    /// in the application's database.
+    /// </summary>
     [Parameter]
     [ValidateRange(0, 1000)]
     public int Writers { get; set; }
 
-    /// <summary>Go on although commits will wait for fewer standbys than the policy asks for.</summary>
+    /// <summary>
+    /// Proceeds even if fewer synchronous standbys remain than the configuration requires. This also applies when <c>synchronous.mode</c>
+    /// is <c>protection</c>.
+    /// </summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

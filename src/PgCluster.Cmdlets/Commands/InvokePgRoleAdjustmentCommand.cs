@@ -3,17 +3,20 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Invoke-PgRoleAdjustment</c>: has the leader adjust the roles at once; with -WhatIf shows its plan.</summary>
+/// <summary>Rebalances the replication roles of the nodes immediately.</summary>
 [Cmdlet(VerbsLifecycle.Invoke, "PgRoleAdjustment", SupportsShouldProcess = true)]
 [OutputType(typeof(RolePlan))]
 public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
 {
-    /// <summary>Most changes.</summary>
+    /// <summary>
+    /// The maximum number of changes to apply. The default is the limit of one automatic adjustment. <c>IsComplete</c> is false if more
+    /// changes are needed.
+    /// </summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
     public int? MaxSteps { get; set; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the cluster history. The default is the reasons of the individual changes.</summary>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";

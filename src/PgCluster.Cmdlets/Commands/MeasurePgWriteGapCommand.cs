@@ -4,28 +4,36 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Measure-PgWriteGap</c>: runs a script block under writers and says what they saw.</summary>
+/// <summary>Runs a script block under write load, and measures the effect on clients.</summary>
 [Cmdlet(VerbsDiagnostic.Measure, "PgWriteGap")]
 [OutputType(typeof(WriteGapReport))]
 public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
 {
-    /// <summary>What to run under the writers.</summary>
+    /// <summary>
+    /// The commands to run under load. The script block runs in the caller's scope. A terminating error stops the measurement.
+    /// </summary>
     [Parameter(Mandatory = true, Position = 0)]
     [ValidateNotNull]
     public ScriptBlock ScriptBlock { get; set; } = null!;
 
-    /// <summary>Writers at the same time, each on its own connection.</summary>
+    /// <summary>The number of concurrent writers.</summary>
     [Parameter]
     [ValidateRange(1, 1000)]
     public int Writers { get; set; } = 16;
 
-    /// <summary>libpq URI the writers connect to; the clients' route of the configuration when not given.</summary>
+    /// <summary>
+    /// The libpq URI that the writers connect to. The default is the first configured pooler on an application host. Supply the password
+    /// through <c>PGPASSWORD</c> or a password file, not in the URI.
+    /// </summary>
     [Parameter(ValueFromPipelineByPropertyName = true)]
     [Alias("ClientUri")]
     [ValidateNotNullOrEmpty]
     public string? Uri { get; set; }
 
-    /// <summary>Also return what the script block writes; a failover's report gets the gap.</summary>
+    /// <summary>
+    /// Returns the output of the script block before the measurement. An operation report in that output gets the write gap as
+    /// <c>WriteGapSeconds</c>.
+    /// </summary>
     [Parameter]
     public SwitchParameter PassThru { get; set; }
 

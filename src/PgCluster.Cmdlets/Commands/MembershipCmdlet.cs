@@ -6,7 +6,7 @@ namespace PgCluster.Commands;
 /// <summary>What the cmdlets that change a cluster's nodes have in common: a plan, the question, a run and its report.</summary>
 public abstract class MembershipCmdlet : ClusterCmdlet
 {
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the cluster history.</summary>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";

@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>New-PgClusterCertificate</c>: a CA, and certificates for the hosts and people of a configuration.</summary>
+/// <summary>Creates a CA and the certificates for the hosts and operators of a cluster.</summary>
 [Cmdlet(VerbsCommon.New, "PgClusterCertificate", SupportsShouldProcess = true)]
 [OutputType(typeof(ClusterCertificate))]
 public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
@@ -12,31 +12,34 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
     private string _file = "";
     private string _path = "";
 
-    /// <summary>Configuration file of the cluster.</summary>
+    /// <summary>The configuration file of the cluster. The cluster does not have to be running.</summary>
     [Parameter(Mandatory = true, Position = 0)]
     public string ConfigFile { get; set; } = "";
 
-    /// <summary>The folder of the CA.</summary>
+    /// <summary>The folder of the CA. The cmdlet creates it if necessary.</summary>
     [Parameter(Mandatory = true, Position = 1)]
     public string Path { get; set; } = "";
 
-    /// <summary>Only these hosts or people, wildcards allowed.</summary>
+    /// <summary>Issues certificates only for these hosts, operators or readers.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     public string[]? Name { get; set; }
 
-    /// <summary>More certificates, which only read: each a name, or name=host.</summary>
+    /// <summary>
+    /// The names of additional read-only certificates. Use <c>name=host</c> for an observer that serves its metrics on that host. Requires
+    /// <c>tls.operators</c>.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[] Reader { get; set; } = [];
 
-    /// <summary>How many days they last.</summary>
+    /// <summary>The validity period in days. A certificate never expires later than the CA.</summary>
     [Parameter]
     [ValidateRange(1, 3650)]
     public int Days { get; set; } = CertificateFolder.DefaultDays;
 
-    /// <summary>Renew those that are there.</summary>
+    /// <summary>Renews existing certificates with new keys. The CA does not change.</summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

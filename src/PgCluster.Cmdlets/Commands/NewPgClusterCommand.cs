@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>New-PgCluster</c>: sets up a cluster on Debian or Ubuntu hosts over ssh.</summary>
+/// <summary>Sets up a cluster on Debian or Ubuntu hosts over ssh.</summary>
 [Cmdlet(VerbsCommon.New, "PgCluster", DefaultParameterSetName = "New", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Medium)]
 [OutputType(typeof(PgClusterSetup), typeof(PlanStep), typeof(OperationReport))]
 public sealed class NewPgClusterCommand : AsyncPgCmdlet
@@ -13,45 +13,53 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     private string _folder = "";
     private string? _package;
 
-    /// <summary>The cluster's name.</summary>
+    /// <summary>The name of the cluster.</summary>
     [Parameter(Mandatory = true, Position = 0)]
     public string Name { get; set; } = "";
 
-    /// <summary>Three or more hosts, each as host, user@host or name=user@host.</summary>
+    /// <summary>
+    /// Three or more hosts, each as <c>host</c>, <c>user@host</c> or <c>name=user@host</c>. The first three hosts run etcd, or the first
+    /// five if there are at least five.
+    /// </summary>
     [Parameter(Mandatory = true)]
     public string[] Node { get; set; } = [];
 
-    /// <summary>The networks that applications connect from.</summary>
+    /// <summary>The networks that applications connect from, for example <c>10.0.0.0/24</c>.</summary>
     [Parameter(Mandatory = true)]
     public string[] AllowFrom { get; set; } = [];
 
-    /// <summary>The application's database. The default is the cluster's name.</summary>
+    /// <summary>The application's database. The default is the name of the cluster.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Database { get; set; }
 
-    /// <summary>The major version of PostgreSQL. The default is that of the hosts' package postgresql.</summary>
+    /// <summary>
+    /// The major version of PostgreSQL, which must be available in the hosts' repositories. The default is the version of their
+    /// <c>postgresql</c> package.
+    /// </summary>
     [Parameter(ParameterSetName = "New")]
     [ValidateRange(14, 99)]
     public int? PostgresVersion { get; set; }
 
-    /// <summary>Keep the primary and the standbys that run on the hosts.</summary>
+    /// <summary>
+    /// Keeps the primary and the standbys that already run on the hosts, and writes the configuration for them. No server is restarted.
+    /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = "Adopt")]
     public SwitchParameter Adopt { get; set; }
 
     /// <summary>
-    /// The folder for the configuration, certificates and passwords. The default is the cluster's name, in the current folder.
+    /// The folder for the configuration, certificates and passwords. The default is a folder with the cluster's name in the current folder.
     /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Path { get; set; }
 
-    /// <summary>The Debian package of PgCluster to install. The default is the module's.</summary>
+    /// <summary>The Debian package of PgCluster to install. The default is the package that is included in the module.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Package { get; set; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";

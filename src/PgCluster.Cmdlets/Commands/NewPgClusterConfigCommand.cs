@@ -7,56 +7,59 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>New-PgClusterConfig</c>: a configuration as commented TOML, printed or written.</summary>
+/// <summary>Generates a configuration file that lists every option.</summary>
 [Cmdlet(VerbsCommon.New, "PgClusterConfig", SupportsShouldProcess = true)]
 [OutputType(typeof(string), typeof(FileInfo))]
 public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
 {
     private string? _path;
 
-    /// <summary>The cluster's name.</summary>
+    /// <inheritdoc cref="NewPgClusterCommand.Name"/>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     public string Name { get; set; } = "main";
 
-    /// <summary>The PostgreSQL nodes, each name=host:port, name=host or just the name of its host.</summary>
+    /// <summary>The PostgreSQL nodes, each as <c>name=host:port</c>, <c>name=host</c> or <c>host</c>.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[] Node { get; set; } = ["pg01", "pg02", "pg03"];
 
-    /// <summary>The poolers, each name=host:port, name=host or just the name of its host; one beside each node when not given.</summary>
+    /// <summary>
+    /// The poolers, in the same format as <c>-Node</c>. The default is one pooler on each node. A pooler on a node's host belongs to that
+    /// node. Any other pooler is treated as running on an application host.
+    /// </summary>
     [Parameter]
     [ValidateNotNull]
     [AllowEmptyCollection]
     public string[]? Pooler { get; set; }
 
-    /// <summary>Client URLs of etcd.</summary>
+    /// <summary>The client URLs of etcd.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[]? EtcdEndpoint { get; set; }
 
-    /// <summary>Port of the agents' API, on each node.</summary>
+    /// <summary>The port of the agents' gRPC API.</summary>
     [Parameter]
     [ValidateRange(1, 65535)]
     public int AgentPort { get; set; } = NodeConfig.UsualAgentPort;
 
-    /// <summary>Port of the agents' HTTP endpoints, on each node.</summary>
+    /// <summary>The port of the agents' health and metrics endpoints.</summary>
     [Parameter]
     [ValidateRange(1, 65535)]
     public int HttpPort { get; set; } = NodeConfig.UsualHttpPort;
 
-    /// <summary>Other options, by their path.</summary>
+    /// <summary>Additional configuration options, for example <c>@{ 'failover.pause_timeout' = '2s' }</c>.</summary>
     [Parameter]
     [ValidateNotNull]
     [ArgumentCompleter(typeof(OptionCompleter))]
     public Hashtable? Option { get; set; }
 
-    /// <summary>File to write to; the text is returned when not given.</summary>
+    /// <summary>The file to write. By default, the configuration is returned as text.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Path { get; set; }
 
-    /// <summary>Overwrite the file when it is there.</summary>
+    /// <inheritdoc cref="ExportPgClusterReportCommand.Force"/>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

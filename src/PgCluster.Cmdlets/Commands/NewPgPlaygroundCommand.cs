@@ -5,45 +5,56 @@ using PgCluster.Playground;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>New-PgPlayground</c>: a whole cluster on this machine.</summary>
+/// <summary>Creates a complete test cluster on this machine.</summary>
 [Cmdlet(VerbsCommon.New, "PgPlayground", SupportsShouldProcess = true)]
 [OutputType(typeof(PlaygroundInfo))]
 public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
 {
-    /// <summary>Its name, and its cluster's.</summary>
+    /// <summary>
+    /// The name of the playground and its cluster. It must start with a letter, and can contain letters, digits, hyphens and underscores.
+    /// </summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     public string Name { get; set; } = "playground";
 
-    /// <summary>What holds the cluster together: Native, or Pacemaker.</summary>
+    /// <summary>The cluster manager. <c>Native</c> means that the PgCluster agents manage the cluster.</summary>
     [Parameter]
     public ClusterManager Manager { get; set; }
 
-    /// <summary>PostgreSQL servers.</summary>
+    /// <summary>The number of PostgreSQL servers. Pacemaker requires at least 3. <c>pg01</c> is the first primary.</summary>
     [Parameter]
     [ValidateRange(1, 9)]
     public int Nodes { get; set; } = 3;
 
-    /// <summary>Members of etcd: 1, 3 or 5; 1 when not given, with Pacemaker 3.</summary>
+    /// <summary>
+    /// The number of etcd members. The default is 1. With Pacemaker the default is 3, and the members run on the hosts of the first
+    /// servers.
+    /// </summary>
     [Parameter]
     [ValidateSet("1", "3", "5")]
     public int? EtcdMembers { get; set; }
 
-    /// <summary>Let no commit wait for a standby.</summary>
+    /// <summary>
+    /// Uses asynchronous replication. By default, every commit waits for one standby. Pacemaker promotes only synchronous standbys, so it
+    /// cannot be combined with this switch.
+    /// </summary>
     [Parameter]
     public SwitchParameter Asynchronous { get; set; }
 
-    /// <summary>Let etcd and the agents ask for a certificate that only the playground's user has.</summary>
+    /// <summary>
+    /// Requires a client certificate, which only the playground's owner has, for etcd and the agents. Without TLS, any user of this machine
+    /// can write to the playground's etcd and control its servers.
+    /// </summary>
     [Parameter]
     public SwitchParameter Tls { get; set; }
 
-    /// <summary>Options of its configuration by path, as in the file: @{ 'leader.ttl' = '3s' }.</summary>
+    /// <inheritdoc cref="NewPgClusterConfigCommand.Option"/>
     [Parameter]
     [Alias("Option")]
     [ArgumentCompleter(typeof(OptionCompleter))]
     public Hashtable? Setting { get; set; }
 
-    /// <summary>Seconds until everything has to answer; 60 when not given, with Pacemaker 240.</summary>
+    /// <summary>The maximum number of seconds to wait until all processes respond. The default is 60, or 240 with Pacemaker.</summary>
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]

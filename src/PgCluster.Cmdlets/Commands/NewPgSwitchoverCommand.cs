@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>New-PgSwitchover</c>: prepares two databases for a switchover and remembers what is to be moved, and how.</summary>
+/// <summary>Prepares a database move and saves its options.</summary>
 [Cmdlet(VerbsCommon.New, "PgSwitchover", SupportsShouldProcess = true)]
 [OutputType(typeof(SwitchoverStatus))]
 public sealed class NewPgSwitchoverCommand : SwitchoverOptionsCmdlet

@@ -3,19 +3,19 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Remove-PgClusterNode</c>: takes a standby out of the cluster, make before break.</summary>
+/// <summary>Removes a standby from the cluster.</summary>
 [Cmdlet(VerbsCommon.Remove, "PgClusterNode", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class RemovePgClusterNodeCommand : MembershipCmdlet
 {
-    /// <summary>The node's name.</summary>
+    /// <inheritdoc cref="InvokePgHandoverCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string Name { get; set; } = "";
 
-    /// <summary>Let its agent stop its server; else the server goes on as it is, and nobody looks after it.</summary>
+    /// <summary>Stops PostgreSQL on the node. Without this switch, the server keeps running as an unmanaged standby.</summary>
     [Parameter]
     public SwitchParameter StopServer { get; set; }
 

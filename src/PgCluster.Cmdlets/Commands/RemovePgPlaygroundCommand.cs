@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Remove-PgPlayground</c>: ends every process of a playground and deletes its files.</summary>
+/// <summary>Stops all processes of a playground and deletes its files.</summary>
 [Cmdlet(VerbsCommon.Remove, "PgPlayground", SupportsShouldProcess = true)]
 [OutputType(typeof(void))]
 public sealed class RemovePgPlaygroundCommand : PlaygroundCmdlet
 {
-    /// <summary>Names of playgrounds, wildcards allowed.</summary>
+    /// <summary>The names of the playgrounds. A name without wildcards must match a playground.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]

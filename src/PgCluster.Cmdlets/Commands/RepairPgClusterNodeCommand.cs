@@ -4,12 +4,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Repair-PgClusterNode</c>: brings a node back as a standby of the leader, by the least that helps.</summary>
+/// <summary>Rejoins a node as a standby, by rewinding or reinitializing it if necessary.</summary>
 [Cmdlet(VerbsDiagnostic.Repair, "PgClusterNode", SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(RepairPlan))]
 public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed.</summary>
+    /// <summary>The names of the nodes, which are processed one at a time. A name without wildcards must match a node.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -17,21 +17,28 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>How; by default the least that helps.</summary>
+    /// <summary>
+    /// The repair method. <c>Auto</c> selects the least destructive one. <c>Follow</c> fails if the node has diverged WAL. <c>Rewind</c>
+    /// fails if <c>pg_rewind</c> cannot repair the node. <c>Clone</c> always takes a new base backup, even if the data directory belongs to
+    /// another cluster.
+    /// </summary>
     [Parameter]
     public RepairMethod Method { get; set; }
 
-    /// <summary>Keep what is discarded beside the data directory.</summary>
+    /// <summary>
+    /// Keeps the discarded data next to the data directory. Diverged WAL is saved in <c>DATADIR.diverged-TIME</c>, and a replaced data
+    /// directory as <c>DATADIR.before-TIME</c>.
+    /// </summary>
     [Parameter]
     public SwitchParameter KeepCopy { get; set; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";
 
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>

@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Reset-PgSwitchover</c>: cancels a database move, removes its objects from both databases, and empties the target.</summary>
+/// <summary>Cancels a database move, removes its objects from both databases, and empties the target.</summary>
 [Cmdlet(VerbsCommon.Reset, "PgSwitchover", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Medium)]
 [OutputType(typeof(SwitchoverStatus))]
 public sealed class ResetPgSwitchoverCommand : SwitchoverCmdlet

@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Restart-PgClusterNode</c>: restarts PostgreSQL on nodes, one after the other, the primary last and in place.</summary>
+/// <summary>Performs a rolling restart of PostgreSQL.</summary>
 [Cmdlet(VerbsLifecycle.Restart, "PgClusterNode", SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
@@ -12,7 +12,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     // Nodes come one by one through the pipeline, and their order is a question about all of them.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
-    /// <summary>Names of nodes, wildcards allowed; all when not given.</summary>
+    /// <summary>The names of the nodes. The default is all nodes. The cmdlet determines the restart order, also for piped nodes.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -20,11 +20,14 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Name { get; set; }
 
-    /// <summary>Of these only those with settings that wait for a restart.</summary>
+    /// <summary>
+    /// Restarts only the selected nodes whose changed settings or updated binaries require a restart. Reload the PostgreSQL configuration
+    /// first, so that PostgreSQL detects the changed settings.
+    /// </summary>
     [Parameter]
     public SwitchParameter PendingRestart { get; set; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";

@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Restart-PgPooler</c>: has new processes take the connections of poolers over, one pooler after the other.</summary>
+/// <summary>Restarts PgBouncer without disconnecting its clients.</summary>
 [Cmdlet(VerbsLifecycle.Restart, "PgPooler", SupportsShouldProcess = true)]
 [OutputType(typeof(PoolerRestart))]
 public sealed class RestartPgPoolerCommand : PoolerCmdlet
@@ -12,7 +12,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
     // Poolers come one by one through the pipeline: after one that failed those behind it are left as they are.
     private bool _failed;
 
-    /// <summary>Names of poolers, wildcards allowed.</summary>
+    /// <inheritdoc cref="SuspendPgPoolerCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
@@ -20,7 +20,10 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
     [ArgumentCompleter(typeof(PoolerCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>Also where clients cannot be handed over, those under TLS, and are dropped.</summary>
+    /// <summary>
+    /// Restarts the pooler even if some clients will see errors. TLS clients are disconnected, and prepared statements are lost. A rolling
+    /// restart disconnects the clients that remain after 30 seconds.
+    /// </summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

@@ -4,12 +4,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Resume-PgCluster</c>: ends a suspension early.</summary>
+/// <summary>Ends maintenance mode before it expires.</summary>
 [Cmdlet(VerbsLifecycle.Resume, "PgCluster", SupportsShouldProcess = true)]
 [OutputType(typeof(ClusterSuspension))]
 public sealed class ResumePgClusterCommand : ClusterCmdlet
 {
-    /// <summary>End a suspension that somebody else has asked for.</summary>
+    /// <summary>Ends a suspension that another operator requested.</summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Resume-PgClusterNode</c>: puts a node back into service.</summary>
+/// <summary>Puts a node back into service.</summary>
 [Cmdlet(VerbsLifecycle.Resume, "PgClusterNode", SupportsShouldProcess = true)]
 [OutputType(typeof(NodeSuspension))]
 public sealed class ResumePgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed.</summary>
+    /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -17,7 +17,7 @@ public sealed class ResumePgClusterNodeCommand : ClusterCmdlet
     public string[] Name { get; set; } = [];
 
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>

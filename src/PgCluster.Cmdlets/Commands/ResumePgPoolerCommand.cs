@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Resume-PgPooler</c>: ends pauses before their expiry.</summary>
+/// <summary>Resumes paused poolers.</summary>
 [Cmdlet(VerbsLifecycle.Resume, "PgPooler", SupportsShouldProcess = true)]
 [OutputType(typeof(PoolerInfo))]
 public sealed class ResumePgPoolerCommand : PoolerCmdlet
 {
-    /// <summary>Names of poolers, wildcards allowed.</summary>
+    /// <inheritdoc cref="SuspendPgPoolerCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
@@ -16,18 +16,18 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
     [ArgumentCompleter(typeof(PoolerCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>Resume only when this lease holds the pooler; whichever holds it when not given.</summary>
+    /// <summary>Resumes a pooler only if it is paused under this lease.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? LeaseId { get; set; }
 
-    /// <summary>Seconds a pooler may take to resume; no limit of its own when not given.</summary>
+    /// <summary>The maximum number of seconds to wait for a pooler to resume. By default, the cmdlet sets no timeout of its own.</summary>
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
     public int? TimeoutSec { get; set; }
 
-    /// <summary>Return the poolers as they are afterwards.</summary>
+    /// <inheritdoc cref="SuspendPgPoolerCommand.PassThru"/>
     [Parameter]
     public SwitchParameter PassThru { get; set; }
 

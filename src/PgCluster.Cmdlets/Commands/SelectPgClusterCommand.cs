@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Select-PgCluster</c>: makes an open session the default of the runspace.</summary>
+/// <summary>Sets an open session as the default session.</summary>
 [Cmdlet(VerbsCommon.Select, "PgCluster")]
 [OutputType(typeof(PgClusterSession))]
 public sealed class SelectPgClusterCommand : AsyncPgCmdlet

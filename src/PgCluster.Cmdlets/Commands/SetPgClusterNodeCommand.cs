@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Set-PgClusterNode</c>: changes what the whole cluster knows of a node, while it serves.</summary>
+/// <summary>Changes the failure domain, weight or failover eligibility of a node without a restart.</summary>
 [Cmdlet(VerbsCommon.Set, "PgClusterNode", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Medium)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class SetPgClusterNodeCommand : MembershipCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed.</summary>
+    /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -18,16 +18,16 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
 
     // None of these comes by property name: a node that is piped in has all of them, and would be set to what it was when it was looked at.
 
-    /// <summary>Rack, zone or site; empty for none.</summary>
+    /// <summary>The rack, zone or site of the node. An empty string removes the value.</summary>
     [Parameter]
     [ValidateNotNull]
     public string? FailureDomain { get; set; }
 
-    /// <summary>Preference among equals; higher is taken first.</summary>
+    /// <inheritdoc cref="AddPgClusterNodeCommand.Weight"/>
     [Parameter]
     public int? Weight { get; set; }
 
-    /// <summary>True: the node must never be promoted; false: it may.</summary>
+    /// <summary><c>$true</c> prevents the node from being promoted, and <c>$false</c> allows it.</summary>
     [Parameter]
     [ArgumentCompleter(typeof(BooleanCompleter))]
     public bool? NoFailover { get; set; }

@@ -6,16 +6,18 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Show-PgCluster</c>: a live view in a terminal, the topology as text everywhere else. Changes nothing.</summary>
+/// <summary>Displays a live view of the nodes, lag, poolers, events and next failover candidate.</summary>
 [Cmdlet(VerbsCommon.Show, "PgCluster")]
 [OutputType(typeof(string))]
 public sealed class ShowPgClusterCommand : ClusterCmdlet
 {
-    /// <summary>Return the topology once, as lines of plain text.</summary>
+    /// <summary>
+    /// Returns the tree once as plain text, even in a terminal. Use this switch in functions and scripts whose output is captured.
+    /// </summary>
     [Parameter]
     public SwitchParameter Once { get; set; }
 
-    /// <summary>Time between two looks.</summary>
+    /// <summary>The refresh interval, from 200ms to 1h. The default is 2s. Events are displayed immediately.</summary>
     [Parameter]
     [Duration]
     public TimeSpan? Interval { get; set; }

@@ -5,7 +5,8 @@ using PgCluster.Cmdlets;
 namespace PgCluster.Commands;
 
 /// <summary>
-/// <c>Start-PgSwitchover</c>: moves the application to the other database, or back. Ctrl+C before the flip leaves the source in charge.
+/// Moves an application to another database; for what other tools call a *switchover* (a planned change of the primary), use
+/// <c>Invoke-PgFailover</c>.
 /// </summary>
 [Cmdlet(VerbsLifecycle.Start, "PgSwitchover", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(SwitchoverOperation), typeof(OperationReport), typeof(PlanStep))]
@@ -15,29 +16,31 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     private PgClusterSession? _own;
     private string? _file;
 
-    /// <summary>The way back instead, as long as the switchover was not completed.</summary>
+    /// <summary>Moves the application back to the source. This is possible until you run <c>Complete-PgSwitchover</c>.</summary>
     [Parameter]
     public SwitchParameter Rollback { get; set; }
 
-    /// <summary>Return the report when it is over instead of an operation that runs in the background.</summary>
+    /// <summary>Waits for the move to finish and returns its report, instead of running it in the background.</summary>
     [Parameter]
     public SwitchParameter Wait { get; set; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <summary>The reason to record in the history of the cluster whose poolers are repointed.</summary>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";
 
     /// <summary>
-    /// The session of Connect-PgCluster whose poolers are paused, or the name of a connected cluster; the runspace's default when not
-    /// given.
+    /// The cluster whose poolers are paused and repointed, as a session or the name of a connected cluster. If omitted, the default session
+    /// is used. Only a move with <c>-Stop Pooler</c> needs a cluster.
     /// </summary>
     [Parameter]
     [SessionFromName]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public PgClusterSession? Connection { get; set; }
 
-    /// <summary>Configuration file of that cluster.</summary>
+    /// <summary>
+    /// The configuration file of the cluster whose poolers are paused and repointed. The cluster is opened for this move only.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? ConfigFile { get; set; }

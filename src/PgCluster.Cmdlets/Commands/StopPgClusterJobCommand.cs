@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Stop-PgClusterJob</c>: cancels the start, rewind or base backup that runs on a node.</summary>
+/// <summary>Cancels the server start, rewind or base backup that is running on a node.</summary>
 [Cmdlet(VerbsLifecycle.Stop, "PgClusterJob", SupportsShouldProcess = true)]
 [OutputType(typeof(void))]
 public sealed class StopPgClusterJobCommand : ClusterCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed.</summary>
+    /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -16,13 +16,15 @@ public sealed class StopPgClusterJobCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>The id of the job; whichever job runs when not given.</summary>
+    /// <summary>
+    /// The id of the job to cancel. The cmdlet fails if that job is not running on the node. The default is the current job.
+    /// </summary>
     [Parameter(Position = 1)]
     [ValidateNotNullOrEmpty]
     public string? Id { get; set; }
 
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>

@@ -4,12 +4,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Stop-PgDaemon</c>: ends daemons in an orderly way.</summary>
+/// <summary>Shuts down daemons gracefully.</summary>
 [Cmdlet(VerbsLifecycle.Stop, "PgDaemon", SupportsShouldProcess = true)]
 [OutputType(typeof(void))]
 public sealed class StopPgDaemonCommand : DaemonCmdlet
 {
-    /// <summary>Names of daemons, wildcards allowed.</summary>
+    /// <summary>The names of the daemons. A name without wildcards must match a daemon.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
@@ -17,17 +17,19 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
     [ArgumentCompleter(typeof(DaemonCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>Accept nobody any more, and let the requests and streams that are open come to their end first.</summary>
+    /// <summary>
+    /// Stops accepting connections, and lets open requests and streams finish before the shutdown. Requires <c>agent.handoff_directory</c>.
+    /// </summary>
     [Parameter]
     public SwitchParameter Drain { get; set; }
 
-    /// <summary>Seconds for which they may go on.</summary>
+    /// <summary>With <c>-Drain</c>, the maximum number of seconds to wait for open requests and streams.</summary>
     [Parameter]
     [ValidateRange(1, 86400)]
     [Duration(InSeconds = true)]
     public int DrainTimeoutSec { get; set; } = 30;
 
-    /// <summary>Seconds a daemon may take to end after that.</summary>
+    /// <summary>The maximum number of seconds to wait for the daemon to exit, after any draining.</summary>
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]

@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Stop-PgSwitchover</c>: calls a run off. What was copied stays for the next one.</summary>
+/// <summary>Cancels a running database move or rollback.</summary>
 [Cmdlet(VerbsLifecycle.Stop, "PgSwitchover", SupportsShouldProcess = true)]
 [OutputType(typeof(void))]
 public sealed class StopPgSwitchoverCommand : SwitchoverCmdlet
 {
-    /// <summary>Why, for the log.</summary>
+    /// <summary>The reason to record in the log and the report of the move.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string Reason { get; set; } = "cancelled by an operator";

@@ -4,23 +4,23 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Suspend-PgCluster</c>: for a while, a lost primary is not replaced without a person.</summary>
+/// <summary>Disables automatic failover for a set time (maintenance mode).</summary>
 [Cmdlet(VerbsLifecycle.Suspend, "PgCluster", SupportsShouldProcess = true)]
 [OutputType(typeof(ClusterSuspension))]
 public sealed class SuspendPgClusterCommand : ClusterCmdlet
 {
-    /// <summary>For how long; it ends by itself then.</summary>
+    /// <summary>The duration of maintenance mode, from 1 second to 7 days, for example <c>30m</c>.</summary>
     [Parameter(Mandatory = true, Position = 0)]
     [Duration]
     [ArgumentCompleter(typeof(DurationCompleter))]
     public TimeSpan Duration { get; set; }
 
-    /// <summary>Why; others are told.</summary>
+    /// <inheritdoc cref="InvokePgMaintenanceCommand.Reason"/>
     [Parameter(Mandatory = true, Position = 1)]
     [ValidateNotNullOrEmpty]
     public string Reason { get; set; } = "";
 
-    /// <summary>Take the place of a suspension that somebody else has asked for.</summary>
+    /// <summary>Replaces a suspension that another operator requested.</summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

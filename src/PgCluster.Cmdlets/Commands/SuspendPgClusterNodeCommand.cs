@@ -4,12 +4,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Suspend-PgClusterNode</c>: takes a node out of service, and with -Drain makes it ready to be stopped.</summary>
+/// <summary>Takes a node out of service.</summary>
 [Cmdlet(VerbsLifecycle.Suspend, "PgClusterNode", SupportsShouldProcess = true)]
 [OutputType(typeof(NodeSuspension), typeof(PlanStep))]
 public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>Names of nodes, wildcards allowed.</summary>
+    /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -17,28 +17,31 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>Why; others are told.</summary>
+    /// <inheritdoc cref="InvokePgMaintenanceCommand.Reason"/>
     [Parameter(Mandatory = true, Position = 1)]
     [ValidateNotNullOrEmpty]
     public string Reason { get; set; } = "";
 
-    /// <summary>For how long; it ends by itself then. Without it only Resume-PgClusterNode ends it.</summary>
+    /// <summary>
+    /// How long the node stays out of service, from 1 second to 7 days. By default, it stays out of service until you run
+    /// <c>Resume-PgClusterNode</c>.
+    /// </summary>
     [Parameter]
     [Alias("Duration")]
     [Duration]
     public TimeSpan? For { get; set; }
 
-    /// <summary>Move the primary away from it, and wait until no client session is left on it.</summary>
+    /// <summary>Runs a planned failover if the node is the primary, and then waits for the node's client sessions to end.</summary>
     [Parameter]
     public SwitchParameter Drain { get; set; }
 
-    /// <summary>How long to wait for the sessions.</summary>
+    /// <inheritdoc cref="InvokePgMaintenanceCommand.DrainTimeout"/>
     [Parameter]
     [Alias("DrainTimeoutSec")]
     [Duration]
     public TimeSpan DrainTimeout { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Go on although commits will wait for fewer standbys than the policy asks for.</summary>
+    /// <inheritdoc cref="InvokePgMaintenanceCommand.Force"/>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

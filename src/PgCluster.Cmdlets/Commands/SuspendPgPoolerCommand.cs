@@ -5,7 +5,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Suspend-PgPooler</c>: pauses poolers, each under a lease that ends by itself.</summary>
+/// <summary>Pauses poolers, so that their clients wait.</summary>
 [Cmdlet(VerbsLifecycle.Suspend, "PgPooler", SupportsShouldProcess = true)]
 [OutputType(typeof(PoolerInfo))]
 public sealed class SuspendPgPoolerCommand : PoolerCmdlet
@@ -13,7 +13,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     // Poolers come one by one through the pipeline, and are paused together.
     private readonly Dictionary<PgClusterSession, List<PoolerInfo>> _chosen = [];
 
-    /// <summary>Names of poolers, wildcards allowed.</summary>
+    /// <summary>The names of the poolers. A name without wildcards must match a pooler.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
@@ -21,19 +21,22 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     [ArgumentCompleter(typeof(PoolerCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>Seconds a pooler may take to pause; failover.pause_timeout when not given.</summary>
+    /// <summary>The maximum number of seconds to wait for a pooler to pause. The default is <c>failover.pause_timeout</c>.</summary>
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
     public int? TimeoutSec { get; set; }
 
-    /// <summary>Seconds after which a pooler resumes by itself; failover.pause_expiry when not given.</summary>
+    /// <summary>
+    /// The number of seconds after which a pooler resumes automatically. It must be greater than the timeout. The default is
+    /// <c>failover.pause_expiry</c>.
+    /// </summary>
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
     public int? ExpirySec { get; set; }
 
-    /// <summary>Return the poolers as they are afterwards.</summary>
+    /// <summary>Returns the new state of the poolers.</summary>
     [Parameter]
     public SwitchParameter PassThru { get; set; }
 

@@ -4,16 +4,19 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Test-PgCluster</c>: whether the cluster is sound, and with -Detailed every check. Changes nothing.</summary>
+/// <summary>Runs the health checks of a cluster and gives a remedy for each problem.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgCluster", DefaultParameterSetName = "Checks")]
 [OutputType(typeof(bool), typeof(PreflightCheck), typeof(PSObject))]
 public sealed class TestPgClusterCommand : ClusterCmdlet
 {
-    /// <summary>Return every check instead of true or false.</summary>
+    /// <summary>Returns every check, with its evidence and remedy, instead of True or False.</summary>
     [Parameter(ParameterSetName = "Checks")]
     public SwitchParameter Detailed { get; set; }
 
-    /// <summary>Return a container for Invoke-Pester, with one test for each check.</summary>
+    /// <summary>
+    /// Returns a container for <c>Invoke-Pester</c> with one test for each check. A failed check is a failed test that shows the remedy. A
+    /// warning is a skipped test.
+    /// </summary>
     [Parameter(ParameterSetName = "Pester")]
     public SwitchParameter AsPester { get; set; }
 

@@ -3,12 +3,12 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Test-PgDaemonUpgrade</c>: starts each daemon's program to see whether it could take over. The daemons go on.</summary>
+/// <summary>Tests whether each daemon can be upgraded in place.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgDaemonUpgrade")]
 [OutputType(typeof(DaemonRehearsal))]
 public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet
 {
-    /// <summary>Names of daemons, wildcards allowed; all that are at work when not given.</summary>
+    /// <summary>The names of the daemons. The default is all running daemons.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]

@@ -3,12 +3,15 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Test-PgFailover</c>: whether a failover may run, and with -Detailed what it would do. Changes nothing.</summary>
+/// <summary>Tests whether a failover can run now.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgFailover")]
 [OutputType(typeof(bool), typeof(OperationPlan))]
 public sealed class TestPgFailoverCommand : FailoverCmdlet
 {
-    /// <summary>Return the plan with its checks, candidates and blockers instead of true or false.</summary>
+    /// <summary>
+    /// Returns the plan instead of True or False. The plan contains each step with its timeout and undo action, each check with its
+    /// evidence and remedy, and the eligibility of each node.
+    /// </summary>
     [Parameter]
     public SwitchParameter Detailed { get; set; }
 

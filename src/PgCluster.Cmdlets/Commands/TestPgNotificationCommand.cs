@@ -3,30 +3,30 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Test-PgNotification</c>: has the agents send a test message.</summary>
+/// <summary>Sends a test message from the agents to the notification receivers.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgNotification")]
 [OutputType(typeof(bool), typeof(NotificationResult))]
 public sealed class TestPgNotificationCommand : ClusterCmdlet
 {
-    /// <summary>Names of receivers, wildcards allowed.</summary>
+    /// <summary>The names of the receivers. The default is all receivers.</summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     public string[]? Name { get; set; }
 
-    /// <summary>The nodes whose agents send, wildcards allowed.</summary>
+    /// <summary>The nodes whose agents send the message. The default is all nodes.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Node { get; set; }
 
-    /// <summary>Return what became of each message.</summary>
+    /// <summary>Returns the result of each delivery instead of True or False.</summary>
     [Parameter]
     public SwitchParameter Detailed { get; set; }
 
     /// <inheritdoc/>
-    private protected override bool GoesOnAfterError => true;
+    private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

@@ -4,16 +4,19 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Test-PgSwitchover</c>: every reason why a switchover would fail or lose something. Changes nothing.</summary>
+/// <summary>Runs the preflight checks of a database move.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgSwitchover")]
 [OutputType(typeof(bool), typeof(OperationPlan))]
 public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet
 {
-    /// <summary>The way back instead.</summary>
+    /// <summary>Tests a rollback instead of the move.</summary>
     [Parameter]
     public SwitchParameter Rollback { get; set; }
 
-    /// <summary>Return the plan with its checks instead of true or false.</summary>
+    /// <summary>
+    /// Returns the plan instead of True or False. The plan contains each check with its evidence and remedy, and each step with its
+    /// timeout.
+    /// </summary>
     [Parameter]
     public SwitchParameter Detailed { get; set; }
 

@@ -4,9 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>
-/// <c>Update-PgDaemon</c>: has daemons followed by new processes of the program that is installed, one by one, the primary's agent last.
-/// </summary>
+/// <summary>Upgrades running daemons in place, one at a time, without refusing connections.</summary>
 [Cmdlet(VerbsData.Update, "PgDaemon", SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class UpdatePgDaemonCommand : DaemonCmdlet
@@ -14,7 +12,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
     // Daemons come one by one through the pipeline, and their order is a question about all of them.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
-    /// <summary>Names of daemons, wildcards allowed; all that are at work when not given.</summary>
+    /// <inheritdoc cref="TestPgDaemonUpgradeCommand.Name"/>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
@@ -22,13 +20,15 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
     [ArgumentCompleter(typeof(DaemonCompleter))]
     public string[]? Name { get; set; }
 
-    /// <summary>Seconds for which streams of an old process may go on; the daemon's agent.drain_timeout when not given.</summary>
+    /// <summary>
+    /// The number of seconds for which an old process keeps serving open streams. The default is the daemon's <c>agent.drain_timeout</c>.
+    /// </summary>
     [Parameter]
     [ValidateRange(1, 86400)]
     [Duration(InSeconds = true)]
     public int? DrainTimeoutSec { get; set; }
 
-    /// <summary>Why, for the history.</summary>
+    /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";

@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Wait-PgClusterNode</c>: waits until nodes are ready, and passes them on then.</summary>
+/// <summary>Waits until nodes are ready, and then returns them.</summary>
 [Cmdlet(VerbsLifecycle.Wait, "PgClusterNode")]
 [OutputType(typeof(ClusterNode))]
 public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
@@ -14,7 +14,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
     // Nodes come one by one through the pipeline, and are waited for together. Null: all there are.
     private readonly Dictionary<PgClusterSession, HashSet<string>?> _chosen = [];
 
-    /// <summary>Names of nodes, wildcards allowed; all when not given.</summary>
+    /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
@@ -22,11 +22,14 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Name { get; set; }
 
-    /// <summary>What to wait for.</summary>
+    /// <summary>
+    /// The condition to wait for. <c>Ready</c> requires all conditions. <c>InRole</c> does not require the node to be in service or
+    /// reported as healthy. Use <c>InRole</c> before you put a node back into service.
+    /// </summary>
     [Parameter]
     public NodeCondition For { get; set; }
 
-    /// <summary>How long.</summary>
+    /// <summary>The maximum time to wait, from 1 millisecond to 7 days.</summary>
     [Parameter]
     [Alias("TimeoutSec")]
     [Duration]

@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Watch-PgCluster</c>: how the cluster stands and everything that happens to it, until stopped.</summary>
+/// <summary>Streams the events of a cluster.</summary>
 [Cmdlet(VerbsCommon.Watch, "PgCluster")]
 [OutputType(typeof(ClusterEvent))]
 public sealed class WatchPgClusterCommand : ClusterCmdlet

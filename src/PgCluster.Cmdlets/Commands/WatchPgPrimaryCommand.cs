@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Watch-PgPrimary</c>: the primary now, each change of it, and every split brain, until stopped.</summary>
+/// <summary>Streams changes of the primary, and warns of split brain.</summary>
 [Cmdlet(VerbsCommon.Watch, "PgPrimary")]
 [OutputType(typeof(PrimaryChange))]
 public sealed class WatchPgPrimaryCommand : ClusterCmdlet

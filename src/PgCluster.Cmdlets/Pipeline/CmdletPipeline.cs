@@ -158,7 +158,7 @@ public sealed class CmdletPipeline : IDisposable
         (description, warning) = (VisibleText.Of(description), VisibleText.Of(warning));
         var answer = await AskAsync<(bool Yes, bool WhatIf)?>(cmdlet =>
         {
-            if (Question.IsInVain(cmdlet, isSevere))
+            if (Question.CannotPrompt(cmdlet, isSevere))
             {
                 return null;
             }

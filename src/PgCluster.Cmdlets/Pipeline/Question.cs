@@ -12,7 +12,7 @@ internal static class Question
     /// </summary>
     /// <param name="cmdlet">Who asks.</param>
     /// <param name="isSevere">Whether it asks as one of high impact, whatever it is declared as.</param>
-    public static bool IsInVain(PSCmdlet cmdlet, bool isSevere) =>
+    public static bool CannotPrompt(PSCmdlet cmdlet, bool isSevere) =>
         cmdlet.Host.Name == "ConsoleHost" && IsAsked(cmdlet, isSevere) && IsInputRedirected(cmdlet);
 
     /// <summary>$ConfirmPreference: the least impact that is asked about.</summary>
@@ -28,7 +28,7 @@ internal static class Question
     {
         // A background job would block until somebody receives it, and its host cannot be told from that of a remote session.
         if (Given(cmdlet, "Confirm") is not null || PreferenceOf(cmdlet) != ConfirmImpact.High || cmdlet.Host.Name == "ServerRemoteHost"
-            || IsInVain(cmdlet, isSevere: true))
+            || CannotPrompt(cmdlet, isSevere: true))
         {
             return true;
         }

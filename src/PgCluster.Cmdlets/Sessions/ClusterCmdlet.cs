@@ -19,13 +19,19 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     private bool _fileIsGiven;
     private CmdletPipeline? _pipeline;
 
-    /// <summary>The session of Connect-PgCluster to use, or the name of a connected cluster.</summary>
+    /// <summary>
+    /// The cluster to use, as a session from <c>Connect-PgCluster</c> or the name of a connected cluster. Without <c>-Connection</c> and
+    /// <c>-ConfigFile</c>, the cmdlet uses the default session, and then the file in <c>PGCLUSTER_CONFIG_FILE</c>. A piped node or pooler
+    /// selects the session of its own cluster.
+    /// </summary>
     [Parameter(ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [SessionFromName]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public PgClusterSession? Connection { get; set; }
 
-    /// <summary>Configuration file of the cluster; opened for this command and closed again.</summary>
+    /// <summary>
+    /// The configuration file of the cluster. The cluster is opened for this command only. <c>-Connection</c> takes precedence.
+    /// </summary>
     [Parameter(ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     public string? ConfigFile { get; set; }
@@ -45,7 +51,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         _recordIsCluster && names is [var name] && name == Session.Cluster ? null : names;
 
     /// <summary>True when an error of one record that is piped in says nothing of those behind it: they are done all the same.</summary>
-    private protected virtual bool GoesOnAfterError => false;
+    private protected virtual bool ContinuesAfterError => false;
 
     /// <summary>Does the work for one record.</summary>
     /// <param name="pipeline">Where to write to and ask.</param>
@@ -84,7 +90,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         {
             await RunAsync(pipeline, cancellationToken);
         }
-        catch (PgClusterException e) when (GoesOnAfterError && MyInvocation.ExpectingInput)
+        catch (PgClusterException e) when (ContinuesAfterError && MyInvocation.ExpectingInput)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
         }

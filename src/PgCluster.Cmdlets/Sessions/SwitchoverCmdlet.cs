@@ -10,17 +10,26 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
 {
     private SwitchoverClient? _switchover;
 
-    /// <summary>libpq URI of the database the application came from.</summary>
+    /// <summary>
+    /// The libpq URI of the source database. Connect directly to PostgreSQL, not through a pooler. The SQL role must own the tables or be a
+    /// superuser. Use the same source URI for a rollback.
+    /// </summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     public string SourceUri { get; set; } = "";
 
-    /// <summary>libpq URI of the database it goes to.</summary>
+    /// <summary>The libpq URI of the target database.</summary>
     [Parameter(Mandatory = true, Position = 1, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     public string TargetUri { get; set; } = "";
 
-    /// <summary>Time limits in seconds and lock numbers that differ from the defaults, by name: the same for all that take part.</summary>
+    /// <summary>
+    /// Overrides timeouts and other limits of the database move, for example <c>@{ LockTimeout = 5 }</c>. All participants of a move must
+    /// use the same values. The durations are <c>LockTimeout</c>, <c>IdleInTransactionTimeout</c>, <c>GuardLockTimeout</c>,
+    /// <c>GuardIdleTimeout</c>, <c>HelloWindow</c>, <c>ResetTimeout</c>, <c>PauseTimeout</c>, <c>LeaderTimeout</c>, <c>PollInterval</c>,
+    /// <c>StatusInterval</c> and <c>GateTimeout</c>. <c>LogBatch</c> is a number of rows. <c>MigrationLock</c>, <c>GlobalLock</c> and
+    /// <c>ExecutorLock</c> are advisory lock keys.
+    /// </summary>
     [Parameter]
     [ValidateNotNull]
     public Hashtable? Limit { get; set; }

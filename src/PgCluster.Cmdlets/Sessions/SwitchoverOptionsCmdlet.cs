@@ -12,69 +12,90 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
         nameof(NoWayBack), nameof(CopyRoles), nameof(SourceUriForTarget), nameof(TargetUriForSource), nameof(NoOwner), nameof(Accept),
     ];
 
-    /// <summary>How the data is carried; the preflight chooses when not given.</summary>
+    /// <summary>
+    /// The replication method. <c>Logical</c> uses a PostgreSQL publication and subscription. <c>Changelog</c> uses triggers that record
+    /// the keys of changed rows. <c>Auto</c> selects <c>Logical</c> if both servers support it.
+    /// </summary>
     [Parameter]
     public SwitchoverEngine Engine { get; set; }
 
-    /// <summary>How clients are held back.</summary>
+    /// <summary>
+    /// How writes are stopped for the cutover. <c>Pooler</c> pauses the poolers of a connected cluster and repoints them to the target.
+    /// <c>Gate</c> pauses and redirects applications that use the <c>PgCluster.Switchover</c> library. <c>ReadOnly</c> pauses no clients,
+    /// and the source rejects writes after the cutover.
+    /// </summary>
     [Parameter]
     public SwitchoverStop Stop { get; set; }
 
-    /// <summary>Schemas to move; all but the system's own when not given.</summary>
+    /// <summary>The schemas to include. The default is all schemas except the system schemas.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[] Schema { get; set; } = [];
 
-    /// <summary>Tables to leave out, as schema.table with wildcards.</summary>
+    /// <summary>The tables to exclude, as <c>schema.table</c>. You can use <c>*</c> and <c>?</c> as wildcards.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[] ExcludeTable { get; set; } = [];
 
-    /// <summary>Bring the schema over with pg_dump.</summary>
+    /// <summary>
+    /// Copies the schema with <c>pg_dump</c>. Without this switch, the target must already have the same schema, or the move is refused.
+    /// </summary>
     [Parameter]
     public SwitchParameter CopySchema { get; set; }
 
-    /// <summary>Make the roles that the target's server lacks.</summary>
+    /// <summary>Creates the SQL roles that are missing on the target server, with their passwords, memberships and settings.</summary>
     [Parameter]
     public SwitchParameter CopyRoles { get; set; }
 
-    /// <summary>Give every object to the role of the target's URI.</summary>
+    /// <summary>Assigns every object to the SQL role of <c>-TargetUri</c> instead of its owner in the source.</summary>
     [Parameter]
     public SwitchParameter NoOwner { get; set; }
 
-    /// <summary>Checks whose failure does not refuse the move.</summary>
+    /// <summary>Preflight checks that may fail without blocking the move.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public SwitchoverRisk[] Accept { get; set; } = [];
 
-    /// <summary>Empty tables of the target that hold rows.</summary>
+    /// <summary>Truncates target tables that contain rows. Without this switch, rows in the target block the move.</summary>
     [Parameter]
     public SwitchParameter TruncateTarget { get; set; }
 
-    /// <summary>What is compared before the flip.</summary>
+    /// <summary>
+    /// How much data is compared before the cutover. <c>Sample</c> compares row counts, all rows of tables up to 16 MiB, and one in 100
+    /// rows of larger tables. <c>Full</c> compares every row. <c>None</c> compares no rows.
+    /// </summary>
     [Parameter]
     public SwitchoverVerify Verify { get; set; } = SwitchoverVerify.Sample;
 
-    /// <summary>Tables, or parts of large ones, copied at the same time.</summary>
+    /// <summary>The number of tables, or parts of large tables, to copy in parallel.</summary>
     [Parameter]
     [ValidateRange(1, 64)]
     public int Jobs { get; set; } = 2;
 
-    /// <summary>Changes the target may lack when clients are stopped: bytes of WAL, or rows of the change log.</summary>
+    /// <summary>
+    /// The maximum lag of the target at the moment when writes are stopped. The unit is bytes of WAL for the <c>Logical</c> engine, and
+    /// rows of the change log for the <c>Changelog</c> engine.
+    /// </summary>
     [Parameter]
     [ValidateRange(1L, long.MaxValue)]
     public long MaxLag { get; set; } = 1_000_000;
 
-    /// <summary>Let nothing flow back after the flip: there is no rollback then.</summary>
+    /// <summary>Disables reverse replication after the cutover. A rollback is then impossible.</summary>
     [Parameter]
     public SwitchParameter NoWayBack { get; set; }
 
-    /// <summary>How the target's server reaches the source, when that differs.</summary>
+    /// <summary>
+    /// The URI that the target server uses to connect to the source, if it differs from <c>-SourceUri</c>. Applies to the <c>Logical</c>
+    /// engine.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? SourceUriForTarget { get; set; }
 
-    /// <summary>How the source's server reaches the target, when that differs.</summary>
+    /// <summary>
+    /// The URI that the source server uses to connect to the target, if it differs from <c>-TargetUri</c>. Applies to reverse replication
+    /// with the <c>Logical</c> engine.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? TargetUriForSource { get; set; }
