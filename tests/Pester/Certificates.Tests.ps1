@@ -25,7 +25,7 @@ Describe 'New-PgClusterCertificate' {
         Get-Content -Raw "$folder/pg01/host.pem" | Should -Not -Be $old
         Get-Content -Raw "$folder/ca.key" | Should -Be $ca
         Remove-Item "$folder/ca.key"
-        "$(Get-ErrorOf { New-PgClusterCertificate $file $folder -Force })" | Should -Match "put the CA's files back"
+        "$(Get-ErrorOf { New-PgClusterCertificate $file $folder -Force })" | Should -Match "restore ca\.pem and ca\.key"
     }
 
     It 'refuses the reader <_> before it writes' -ForEach 'ann', 'haproxy=10.0.0.11', '../up', 'a=b c' {

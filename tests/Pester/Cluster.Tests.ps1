@@ -143,7 +143,7 @@ Describe 'A cluster' -Tag Cluster {
         $outlook.Winner | Should -Not -Be $primary
         $outlook.Vouched | Should -BeTrue
         $outlook.Candidates.Count | Should -Be 3
-        ($outlook.Candidates | Where-Object Node -eq $primary).Reasons | Should -Match 'it leads now'
+        ($outlook.Candidates | Where-Object Node -eq $primary).Reasons | Should -Match 'is the current leader'
         (Get-ErrorOf { Invoke-PgElection -Confirm:$false }).FullyQualifiedErrorId | Should -Be 'PlanStale,PgCluster.Commands.InvokePgElectionCommand'
         Get-Primary | Should -Be $primary
     }
@@ -154,13 +154,13 @@ Describe 'A cluster' -Tag Cluster {
         $null = New-PgClusterConfig unled -Node a=127.0.0.1:2 -EtcdEndpoint $playground.EtcdEndpoints -AgentPort 4 -Path $file
         $failure = Get-ErrorOf { Invoke-PgElection -ConfigFile $file -Confirm:$false }
         $failure.FullyQualifiedErrorId | Should -Be 'NoEligibleCandidate,PgCluster.Commands.InvokePgElectionCommand'
-        "$failure" | Should -Match 'nobody has led this cluster yet'
+        "$failure" | Should -Match 'has never had a leader'
     }
 
     It 'leaves the roles to the operator while the list of synchronous standbys is' {
         $failure = Get-ErrorOf { Invoke-PgRoleAdjustment -WhatIf }
         $failure.FullyQualifiedErrorId | Should -Be 'InvalidConfiguration,PgCluster.Commands.InvokePgRoleAdjustmentCommand'
-        "$failure" | Should -Match '^synchronous\.mode is manual'
+        "$failure" | Should -Match 'synchronous\.mode is manual'
         $failure.ErrorDetails.RecommendedAction | Should -Match 'Get-PgRolePlan'
     }
 
@@ -228,7 +228,7 @@ Describe 'A cluster' -Tag Cluster {
         (Get-PgSyncedNode -ForcePrimary).Name | Should -Be $primary
         $failure = Get-ErrorOf { Get-PgSyncedNode -PastLsn 'FFFFFFFF/0' }
         $failure.FullyQualifiedErrorId | Should -Be 'NoSuitableNode,PgCluster.Commands.GetPgSyncedNodeCommand'
-        $failure.Exception.Message | Should -Match "$($node.Name) has replayed [0-9A-F]+/[0-9A-F]+, not FFFFFFFF/0"
+        $failure.Exception.Message | Should -Match "$($node.Name) has not replayed FFFFFFFF/0 \(replay position [0-9A-F]+/[0-9A-F]+\)"
         $failure.ErrorDetails.RecommendedAction | Should -Match 'ForcePrimary'
     }
 

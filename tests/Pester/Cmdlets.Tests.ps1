@@ -108,7 +108,7 @@ Describe 'The cmdlets, without a cluster' {
             $nodes.Name | Should -Be 'pg01', 'pg02', 'pg03'
             $nodes.Local | Should -Be 'Unhealthy', 'Unhealthy', 'Unhealthy'
             $nodes.Consensus | Should -Be 'Unknown', 'Unknown', 'Unknown'
-            $nodes[0].Evidence | Should -Match 'PostgreSQL does not answer at 127\.0\.0\.1:2'
+            $nodes[0].Evidence | Should -Match 'PostgreSQL does not respond at 127\.0\.0\.1:2'
             (Get-ErrorOf { Test-PgDurability }).FullyQualifiedErrorId | Should -Be 'StoreUnavailable,PgCluster.Commands.TestPgDurabilityCommand'
             (Get-ErrorOf { Get-PgQuorum }).FullyQualifiedErrorId | Should -Be 'StoreUnavailable,PgCluster.Commands.GetPgQuorumCommand'
             $failure = Get-ErrorOf { Get-PgSyncedNode -MaxLagBytes 16MB }
@@ -142,7 +142,7 @@ Describe 'The cmdlets, without a cluster' {
             (Get-PgClusterNode pg01 | Get-PgClusterNode).Cluster | Should -Be 'two'
             $failure = Get-ErrorOf { Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode }
             $failure.FullyQualifiedErrorId | Should -Be 'InvalidArgument,PgCluster.Commands.GetPgClusterNodeCommand'
-            $failure.Exception.Message | Should -Match "belongs to cluster 'three', and 'two' is connected"
+            $failure.Exception.Message | Should -Match "belongs to cluster 'three', but 'two' is connected"
             (Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode -ConfigFile $file).Cluster | Should -Be 'three'
             (Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode -Connection one).Cluster | Should -Be 'one'
             (Get-PgClusterNode pg01).Cluster | Should -Be 'two'

@@ -36,7 +36,7 @@ Describe 'The daemons of a cluster' -Tag Cluster {
         $tests = @(Get-PgDaemon supervise-* | Test-PgDaemonUpgrade)
         $tests | Should -BeOfType PgCluster.DaemonRehearsal
         $tests.Name | Should -Be $before.Name
-        $tests.Detail -join ' ' | Should -Match 'could take over grpc'
+        $tests.Detail -join ' ' | Should -Match 'can take over grpc'
         $tests.Succeeded | Should -Not -Contain $false
         (Get-PgDaemon supervise-*).Pid | Should -Be $before.Pid
     }

@@ -25,7 +25,7 @@ Describe 'A cluster that is under management' -Tag Cluster {
         ($checks | Where-Object Name -EQ 'ReplicationAccess').Status | Should -Be 'Passed'
         $failure = Get-ErrorOf { Initialize-PgCluster -Confirm:$false }
         $failure.FullyQualifiedErrorId | Should -Be 'PreflightFailed,PgCluster.Commands.InitializePgClusterCommand'
-        "$failure" | Should -Match '^NotInitialized: it is under management already: agent of pg0\d made it database system \d+'
+        "$failure" | Should -Match '^NotInitialized: .*already initialized by agent of pg0\d .*system identifier \d+'
     }
 }
 
@@ -43,7 +43,7 @@ Describe 'Nodes that come and go' -Tag Cluster {
         (Get-ErrorOf { Add-PgClusterNode @wrong }).FullyQualifiedErrorId | Should -Be 'InvalidArgument,PgCluster.Commands.AddPgClusterNodeCommand'
         $wrong.Name = 'pg09'
         $wrong.DataDirectory = 'data'
-        "$(Get-ErrorOf { Add-PgClusterNode @wrong })" | Should -Match 'is no full path'
+        "$(Get-ErrorOf { Add-PgClusterNode @wrong })" | Should -Match 'is not an absolute path'
     }
 
     It 'takes a node in and out again, and the history says why' {
@@ -67,7 +67,7 @@ Describe 'Nodes that come and go' -Tag Cluster {
         $report = Add-PgClusterNode @new -TimeoutSec 3 -Confirm:$false -ErrorAction SilentlyContinue -ErrorVariable failure
         $report.Outcome | Should -Be 'RolledBack'
         $failure[0].FullyQualifiedErrorId | Should -Be 'StepTimeout,PgCluster.Commands.AddPgClusterNodeCommand'
-        "$failure" | Should -Match 'start pgcluster supervise --node pg09 there'
+        "$failure" | Should -Match 'start pgcluster supervise --node pg09'
         @(Get-PgClusterNode).Name | Should -Be 'pg01', 'pg02', 'pg03'
     }
 

@@ -40,7 +40,7 @@ Describe 'A cluster under Pacemaker' -Tag Cluster -Skip:(-not $possible) {
         $plan.Steps.Name | Should -Contain 'move'
         ($plan.Checks | Where-Object Name -EQ 'PacemakerWouldDo').Evidence | Should -Match "$($plan.To)"
         $text = Invoke-Fresh "Import-Module '$path'; Invoke-PgFailover -WhatIf -ConfigFile '$($playground.ConfigFile)' | Out-Null"
-        $text | Should -Match "What if: Move the primary of cluster '$name' from $primary to $($plan.To) .*Pacemaker would do: "
+        $text | Should -Match "What if: Move the primary of cluster '$name' from $primary to $($plan.To) .*Pacemaker would run these actions: "
         (Get-PgCluster).Primary | Should -Be $primary
         @(Get-PgClusterHistory).Count | Should -Be 0
     }

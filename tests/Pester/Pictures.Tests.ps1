@@ -134,10 +134,10 @@ Describe 'The live view' -Tag Cluster -Skip:$noTerminal {
         $primary = (Get-PgCluster).Primary
         foreach ($end in 'q', 'C-c') {
             Send-Line $_
-            Wait-Screen "(?s)primary $primary.*next in line"
+            Wait-Screen "(?s)primary $primary.*failover candidate"
             foreach ($key in @{ c = 'Passed +\w+'; h = '── history'; f = "$primary → pg" }.GetEnumerator()) {
                 Invoke-Tmux send-keys $key.Name
-                Wait-Screen "(?s)^(?!.*asking…).*$($key.Value)"
+                Wait-Screen "(?s)^(?!.*loading…).*$($key.Value)"
             }
             Invoke-Tmux send-keys $end
             Wait-Screen 'ready>\s*$'
@@ -155,10 +155,10 @@ Describe 'The live view' -Tag Cluster -Skip:$noTerminal {
 
     It 'follows a failover' {
         Send-Line 'Show-PgCluster -Interval 300ms'
-        Wait-Screen 'next in line'
+        Wait-Screen 'failover candidate'
         $null = Measure-PgWriteGap {
             $report = Invoke-PgFailover -Reason 'new disks' -Confirm:$false
-            Wait-Screen "(?s)primary $($report.NewPrimary)  nodes 3/3(?=.*next in line)(.*[▁-▇]{10}){2}.*new disks"
+            Wait-Screen "(?s)primary $($report.NewPrimary)  nodes 3/3(?=.*failover candidate)(.*[▁-▇]{10}){2}.*new disks"
             Invoke-Tmux capture-pane -p -e > "$shots/live.ansi"
         }
     }
@@ -194,7 +194,7 @@ Describe 'A report' -Tag Cluster {
 
     It 'says what is wrong with its input' {
         { Test-PgCluster | Export-PgClusterReport "$TestDrive/a.html" } | Should -Throw '*-Detailed*'
-        { Export-PgClusterReport "$TestDrive/a.html" -Month 2999-01 } | Should -Throw '*no history of 2999-01*'
+        { Export-PgClusterReport "$TestDrive/a.html" -Month 2999-01 } | Should -Throw '*no history for 2999-01*'
         { Export-PgClusterReport "$TestDrive/a.html" -Month 11 } | Should -Throw '*such as*'
         "$TestDrive/a.html" | Should -Not -Exist
     }
@@ -209,7 +209,7 @@ Describe 'A report' -Tag Cluster {
         $null = Suspend-PgCluster 30m 'network maintenance'
         try { $page = $playground | Export-PgClusterReport "$shots/check.html" | Get-Content -Raw }
         finally { $null = Resume-PgCluster }
-        $page | Should -Match '(?s)Warning: NotSuspended.*Remedy.*checks passed.*SUSPENDED'
+        $page | Should -Match '(?s)Warning: NotSuspended.*Remedy.*checks passed.*MAINTENANCE MODE'
     }
 
     It 'shows a failover that was rolled back' {
@@ -231,21 +231,21 @@ Describe 'A report' -Tag Cluster {
         $server = ($playground.Servers | Where-Object Name -EQ (Get-PgCluster).Primary).Uri -replace '/[^/]*$'
         psql -Xq "$server/app" -c 'create database app_next owner app' -c 'create table orders (id int primary key, what text); insert into orders select g, md5(g::text) from generate_series(1, 100000) g'
         New-PgSwitchover "$server/app" "$server/app_next" -CopySchema | Start-PgSwitchover -Limit @{ HelloWindow = 0.5 } -Reason 'new database' -Wait -Confirm:$false |
-            Export-PgClusterReport "$shots/move.html" | Get-Content -Raw | Should -Match '(?s)Database move.*Succeeded.*clients wait.*point of no return.*in charge.*>Preflight<'
+            Export-PgClusterReport "$shots/move.html" | Get-Content -Raw | Should -Match '(?s)Database move.*Succeeded.*clients paused.*point of no return.*active.*>Preflight<'
     }
 
     It 'shows an unplanned failover' {
         $lost = (Get-PgCluster).Primary
         Stop-Process -Id ($playground.Processes | Where-Object Name -EQ "agent-$lost").Pid
         Wait-Until { Start-Sleep 1; Get-PgClusterHistory | Where-Object Kind -EQ takeover } 'a standby to take over' 120
-        Get-PgClusterHistory | Where-Object Kind -EQ takeover | Export-PgClusterReport "$shots/takeover.html" | Get-Content -Raw | Should -Match "(?s)Takeover of.*$lost.*class='down'"
+        Get-PgClusterHistory | Where-Object Kind -EQ takeover | Export-PgClusterReport "$shots/takeover.html" | Get-Content -Raw | Should -Match "(?s)Automatic failover of.*$lost.*class='down'"
         Show-PgCluster | Out-String | Should -Match "(?m)^× $lost "
     }
 }
 
 Describe 'The reports of all that' -Tag Cluster {
     It 'are in this month and in no other' {
-        Export-PgClusterReport "$shots/month.html" -Month ([datetime]::UtcNow) | Get-Content -Raw | Should -Match '(?s)>1</b>unplanned.*>1</b>did not succeed.*Who was the primary.*kernel update'
+        Export-PgClusterReport "$shots/month.html" -Month ([datetime]::UtcNow) | Get-Content -Raw | Should -Match '(?s)>1</b>unplanned.*>1</b>did not succeed.*Primary over time.*kernel update'
         Export-PgClusterReport "$TestDrive/empty.html" -Month 2020-01 | Get-Content -Raw | Should -Match '>0</b>operations'
     }
 

@@ -34,7 +34,7 @@ Describe 'Roles that the leader keeps' -Tag Cluster {
         $plan.Request.Mode | Should -Be 'Relaxed'
         $plan.Members.Count | Should -Be 4
         $plan.Primary | Should -Be (Get-PgCluster).Primary
-        ($plan | Out-String -Width 200) | Should -Match 'nothing is to be done'
+        ($plan | Out-String -Width 200) | Should -Match 'no changes'
     }
 
     It 'follow a node that is taken out of service, and the non-voting standby votes in its place' {

@@ -141,11 +141,11 @@ Describe 'Invoke-PgMaintenance' -Tag Cluster {
         $done = [Collections.Generic.List[object]]::new()
         $failure = Get-ErrorOf { Get-PgClusterNode | Invoke-PgMaintenance -ScriptBlock $work @more -Confirm:$false 3> $null | ForEach-Object { $done.Add($_) } }
         $done.Succeeded | Should -Be $false
-        "$failure" | Should -Match "stays out of service: .*$says.*Not begun: pg0\d, pg0\d"
+        "$failure" | Should -Match "stays out of service: .*$says.*not yet maintained: pg0\d, pg0\d"
         $failure.ErrorDetails.RecommendedAction | Should -Match "Resume-PgClusterNode $($done.Name)"
         (Get-PgCluster).SuspendedNodes.Name | Should -Be $done.Name
         $ErrorActionPreference | Should -Be 'Continue'
-        "$(Get-ErrorOf { Invoke-PgMaintenance * {} -Confirm:$false })" | Should -Match 'would put pg0\d back into service'
+        "$(Get-ErrorOf { Invoke-PgMaintenance * {} -Confirm:$false })" | Should -Match 'pg0\d is out of service, and .*would put it back into service'
     }
 
     It 'changes nothing with -WhatIf, bad input, or nobody to ask' {

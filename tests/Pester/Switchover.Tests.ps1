@@ -335,7 +335,7 @@ Describe 'Bad input to a switchover' -Tag Cluster {
         $failure = Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LokTimeout = 1 } }
         Get-IdOf $failure | Should -Be 'InvalidArgument'
         "$failure" | Should -Match "'LokTimeout' is not one of LockTimeout,"
-        "$(Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LockTimeout = 'soon' } })" | Should -Match 'takes a time such as'
+        "$(Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LockTimeout = 'soon' } })" | Should -Match 'must be a duration such as'
         $failure = Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ HelloWindow = 0.1 } }
         Get-IdOf $failure | Should -Be 'InvalidConfiguration'
         "$failure" | Should -Match 'PollInterval .* must be less than HelloWindow'
@@ -367,7 +367,7 @@ Describe 'Bad input to a switchover' -Tag Cluster {
         $failure = Get-RefusalOf $pair { Start-PgSwitchover $old $new -Limit $quick -Wait -Confirm:$false }
         Get-IdOf $failure | Should -Be 'PreflightFailed'
         "$failure" | Should -Match 'public\.orders is missing on the target.*CopySchema'
-        "$failure" | Should -Match 'public\.parts: tables of the target that hold rows.*TruncateTarget'
+        "$failure" | Should -Match 'public\.parts: tables on the target that are not empty.*TruncateTarget'
         Test-PgSwitchover $old $new -Limit $quick | Should -BeFalse
         Get-IdOf (Get-RefusalOf $pair { Start-PgSwitchover $old $new -Rollback -Limit $quick -Confirm:$false }) | Should -Be 'SwitchoverNotReady'
     }

@@ -237,7 +237,7 @@ Describe 'What the cluster knows of a node' -Tag Cluster {
 
     It 'names what is wrong' {
         (Get-ErrorOf { Set-PgClusterNode pg99 -Weight 1 }).FullyQualifiedErrorId | Should -Be 'NodeNotFound,PgCluster.Commands.SetPgClusterNodeCommand'
-        "$(Get-ErrorOf { Set-PgClusterNode (Get-Standby) })" | Should -Match 'nothing is given .* give a failure domain, a weight'
+        "$(Get-ErrorOf { Set-PgClusterNode (Get-Standby) })" | Should -Match 'no setting was specified.*-FailureDomain, -Weight'
         (Get-ErrorOf { Set-PgClusterNode (Get-Standby) -Weight 3000000000 }).FullyQualifiedErrorId | Should -Match 'CannotConvert|ParameterArgumentTransformation|ParameterBinding'
     }
 

@@ -73,7 +73,7 @@ Describe 'A cluster that is checked' -Tag Cluster {
             [IO.File]::WriteAllText($file, "host all postgres localhost trust`n")
             $check = Test-PgCluster -Detailed | Where-Object Name -EQ 'PoolerAccess'
             $check.Status | Should -Be 'Warning'
-            $check.Evidence | Should -Match "from 127.0.0.1 \(database all, user all\), and that of $($standby.Name) does not"
+            $check.Evidence | Should -Match "from 127.0.0.1 \(database all, user all\), but pg_hba.conf on $($standby.Name) does not"
         }
         finally {
             [IO.File]::WriteAllText($file, $before)
@@ -84,7 +84,7 @@ Describe 'A cluster that is checked' -Tag Cluster {
         $null = Suspend-PgCluster -Duration 00:01:00 -Reason 'a check of the check'
         try {
             Wait-Until { Test-PgCluster } 'no check to fail'
-            "$(Test-PgCluster -Verbose 4>&1)" | Should -Match 'Warning: NotSuspended: .*a check of the check -- Resume-PgCluster ends it'
+            "$(Test-PgCluster -Verbose 4>&1)" | Should -Match 'Warning: NotSuspended: .*a check of the check -- run Resume-PgCluster'
         }
         finally {
             $null = Resume-PgCluster
@@ -118,7 +118,7 @@ Describe 'A cluster that is checked' -Tag Cluster {
 Describe 'A cluster that is drawn' -Tag Cluster {
     It 'is a tree, in plain text and in the report of a check' {
         Wait-Until { (Show-PgCluster | Out-String) -match '(?m)^● pg0\d +primary .*\n├─ ● pg0\d .* lag ' } 'a standby under the primary'
-        Export-PgClusterReport TestDrive:/check.html | Get-Content -Raw | Should -Match "(?s)Check of $name.*OnePrimary.*└─"
+        Export-PgClusterReport TestDrive:/check.html | Get-Content -Raw | Should -Match "(?s)Health check of $name.*OnePrimary.*└─"
     }
 }
 
@@ -156,7 +156,7 @@ Describe 'A cluster that is watched' -Tag Cluster {
         $began = $watch.Seen | Where-Object Kind -EQ 'SuspensionBegan'
         $began.Why | Should -Be 'also to be seen'
         $began.Actor | Should -Be "$([Environment]::UserName)@$([Environment]::MachineName)"
-        ($watch.Seen | Where-Object Kind -EQ 'SuspensionEnded').Evidence | Should -Match '^ended early'
+        ($watch.Seen | Where-Object Kind -EQ 'SuspensionEnded').Evidence | Should -Match 'ended early'
         Stop-Watch $watch | Should -BeLessThan 5
     }
 
@@ -203,7 +203,7 @@ Describe 'A cluster that is watched' -Tag Cluster {
             $timelines[$writer.Name] = $writer.Timeline
         }
         $timelines[$other] | Should -Be ($timelines[$primary] + 1)
-        "$($watch.Shell.Streams.Warning)" | Should -Match "Split brain in cluster '$name': .*$primary leads"
+        "$($watch.Shell.Streams.Warning)" | Should -Match "Split brain in cluster '$name': .*$primary is the leader"
         Wait-Until { $watch.Seen.Kind -contains 'SplitBrainEnded' } 'the end of the split brain' -BudgetSec 60
         Stop-Watch $watch | Should -BeLessThan 5
     }
@@ -216,7 +216,7 @@ Describe 'A cluster that is watched' -Tag Cluster {
             $seen = [Management.Automation.PSDataCollection[psobject]]::new()
             [void]$shell.BeginInvoke([Management.Automation.PSDataCollection[psobject]]$null, $seen)
             Wait-Until { $shell.Streams.Warning.Count -ge 1 } 'the warning'
-            $shell.Streams.Warning[0].Message | Should -Match 'does not let this caller in.*nothing_of_that_name'
+            $shell.Streams.Warning[0].Message | Should -Match 'refuses the login.*nothing_of_that_name'
             $seen.Count | Should -Be 1
             $shell.InvocationStateInfo.State | Should -Be 'Running'
             $shell.Stop()
