@@ -117,7 +117,7 @@ public sealed class ServerProofTests : IAsyncDisposable
             "poolers.ca_file", (await Assert.ThrowsAsync<IOException>(() => OpenAsync(secured, _others))).Message,
             StringComparison.Ordinal);
         Assert.Contains(
-            "offers no TLS", (await Assert.ThrowsAsync<IOException>(() => OpenAsync(bare, _ours))).Message, StringComparison.Ordinal);
+            "does not offer TLS", (await Assert.ThrowsAsync<IOException>(() => OpenAsync(bare, _ours))).Message, StringComparison.Ordinal);
 
         static Task<WireConnection> OpenAsync(PgBouncerServer server, TestCertificates trusted) =>
             WireConnection.OpenAsync(

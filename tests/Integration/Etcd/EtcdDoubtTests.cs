@@ -69,7 +69,7 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
         var refusal = await Assert.ThrowsAsync<PgClusterException>(
             () => Store.CommitAsync([new StoreCondition.ValueIs("/k", "first")], [new StoreOperation.Put("/k", "second")], Token));
 
-        Assert.Contains("is not known", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("it is unknown whether", refusal.Message, StringComparison.Ordinal);
         Assert.Equal("second", (await Store.GetAsync("/k", Token))!.Value);
     }
 

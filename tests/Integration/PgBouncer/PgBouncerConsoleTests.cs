@@ -515,7 +515,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
 
         File.Delete(bouncer.Socket.ToString());
         error = await Assert.ThrowsAsync<PgClusterException>(() => console.ShowDatabasesAsync(Token));
-        Assert.Contains("there is no such socket", error.Message, StringComparison.Ordinal);
+        Assert.Contains("the socket does not exist", error.Message, StringComparison.Ordinal);
 
         await bouncer.StartAsync();
         await AssertServesAsync(bouncer, console);
