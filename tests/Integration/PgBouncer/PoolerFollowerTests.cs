@@ -28,7 +28,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         var error = await Assert.ThrowsAsync<PgClusterException>(
             () => template.WriteAsync(new PoolerTarget(new PrimaryAddress("db.prod", 5432)), Token));
         Assert.Equal(Reason.InvalidConfiguration, error.Reason);
-        Assert.Contains("failed to read", error.Message, StringComparison.Ordinal);
+        Assert.Contains("could not read", error.Message, StringComparison.Ordinal);
         Assert.Contains("template", error.Message, StringComparison.Ordinal);
     }
 

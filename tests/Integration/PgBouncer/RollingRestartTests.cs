@@ -62,7 +62,7 @@ public sealed class RollingRestartTests(PostgresInstance postgres)
         {
             await File.AppendAllTextAsync(bouncer.ConfigFile, "pool_mdoe = session\n", Token);
             Assert.Contains(
-                "cannot read its configuration", (await Assert.ThrowsAsync<PgClusterException>(restart.BeginRollingAsync)).Message,
+                "its configuration is invalid", (await Assert.ThrowsAsync<PgClusterException>(restart.BeginRollingAsync)).Message,
                 StringComparison.Ordinal);
         }
 

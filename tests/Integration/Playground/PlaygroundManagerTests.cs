@@ -233,7 +233,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
             var manager = new PlaygroundManager(_lab.Base);
             var error = await Assert.ThrowsAsync<PgClusterException>(
                 () => manager.CreateAsync(new PlaygroundOptions { Name = name, AgentExecutable = agent }, null, Token));
-            Assert.StartsWith("agent-pg01 ended", error.Message, StringComparison.Ordinal);
+            Assert.StartsWith("agent-pg01 exited", error.Message, StringComparison.Ordinal);
             var config = Path.Combine(_lab.Base, name, "cluster.toml");
             Assert.Equal(
                 [
@@ -272,7 +272,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         var error = await Assert.ThrowsAsync<PgClusterException>(
             () => manager.CreateAsync(new PlaygroundOptions { Name = name, ReadyTimeout = TimeSpan.FromSeconds(77) }, null, Token));
         Assert.Equal(Reason.PlaygroundFailed, error.Reason);
-        Assert.Contains("within 77 s, at this step: waiting for what never comes", error.Message, StringComparison.Ordinal);
+        Assert.Contains("within 77 s (last step: waiting for what never comes)", error.Message, StringComparison.Ordinal);
         Assert.Contains("database system is ready to accept", error.Message, StringComparison.Ordinal);
         _lab.AssertGone(name, []);
     }

@@ -94,7 +94,7 @@ public sealed class AfterCrashTests : IAsyncDisposable
             await server.Process.KillAsync(ct);
         }, Token);
         var error = await Assert.ThrowsAsync<PgClusterException>(() => clone.WaitAsync(Fixtures.Poll.Budget, Token));
-        Assert.Contains("ended before", error.Message, StringComparison.Ordinal);
+        Assert.Contains("before it began to stream", error.Message, StringComparison.Ordinal);
 
         // The upstream has all the WAL of a standby that was only behind.
         Assert.Empty(Directory.GetDirectories(_lab.Root, "*.discarded-wal-*"));

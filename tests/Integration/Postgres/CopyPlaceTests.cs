@@ -35,9 +35,9 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         await _lab.QueryAsync("pg01", $"CREATE TABLESPACE fast LOCATION '{theirs}'");
         await _lab.QueryAsync("pg01", "CREATE TABLE t TABLESPACE fast AS SELECT generate_series(1, 1000) AS id");
         var link = "pg_tblspc/" + await _lab.QueryAsync("pg01", "SELECT oid::text FROM pg_tablespace WHERE spcname = 'fast'");
-        await IsRefusedAsync("nothing shows that they are this node's");
+        await IsRefusedAsync("may belong to another server");
         Link(link, theirs);
-        await IsRefusedAsync("also that of the server in");
+        await IsRefusedAsync("also used by the server in");
         Link(link, ours);
         await IsRefusedAsync("is missing");
         MakeDirectory(ours);
@@ -87,7 +87,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         Assert.Empty(Directory.GetDirectories(_lab.Root, "*pgcluster-clone", SearchOption.AllDirectories));
 
         PrivateDirectory.Create(Path.Combine(_lab.Options("pg01").DataDirectory, "lost+found"), owner: null);
-        Assert.Contains("on pg01 the server cannot read lost+found", (await PlanAsync()).Why, StringComparison.Ordinal);
+        Assert.Contains("on pg01, PostgreSQL cannot read lost+found", (await PlanAsync()).Why, StringComparison.Ordinal);
         Assert.Equal(CopyObstacle.Unreadable, (await _lab.Reopen("pg01").ProbeAsync(Token)).CopyObstacle);
     }
 

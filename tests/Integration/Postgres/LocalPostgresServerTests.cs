@@ -242,7 +242,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
                 $"{zombie}\n{options.DataDirectory}\n1\n{options.Port}\n\n\n\nready\n", Token);
             Assert.Equal(0, (await server.ProbeAsync(Token)).PostmasterPid);
             var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Process.StartAsync(Token));
-            Assert.Contains($"parent, process {parent.Id}", error.Message, StringComparison.Ordinal);
+            Assert.Contains($"parent process {parent.Id}", error.Message, StringComparison.Ordinal);
         }
         finally
         {
@@ -262,7 +262,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Open(options).Process.StartAsync(Token));
         Assert.Equal(Reason.PostgresUnavailable, error.Reason);
         Assert.Contains("no_such_setting", error.Message, StringComparison.Ordinal);
-        Assert.Equal([$"Its log is {options.DataDirectory}.log."], error.Message.Split('\n')[1..]);
+        Assert.Equal([$"The server log is {options.DataDirectory}.log"], error.Message.Split('\n')[1..]);
         Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(20));
     }
 
@@ -295,7 +295,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var server = _lab.Open(options with { Port = options.Port + 1 });
         var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Process.StartAsync(Token));
         Assert.Contains(
-            $"port {options.Port}, but the cluster's configuration says {options.Port + 1}", error.Message, StringComparison.Ordinal);
+            $"port {options.Port}, but the node's port in the PgCluster configuration is {options.Port + 1}", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -525,7 +525,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         await primary.Process.StopAsync(ShutdownMode.Fast, Token);
         var lonely = await PostgresLab.ProbeUntilAsync(standby, s => s.State == NodeState.NotStreaming);
         Assert.Equal((NodeRole.Standby, null), (lonely.Role, lonely.UpstreamAddress));
-        Assert.Contains("does not stream", lonely.Evidence, StringComparison.Ordinal);
+        Assert.Contains("is not streaming", lonely.Evidence, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -41,11 +41,11 @@ public sealed class NextStartTests : IAsyncDisposable
         var found = await TryAsync(options);
         Assert.Equal((0, null), (found.Obstacles.Count, found.Unread));
         Assert.StartsWith(
-            "max_connections is set on the server's command line", Assert.Single(found.Differences), StringComparison.Ordinal);
+            "max_connections is set on the postmaster's command line", Assert.Single(found.Differences), StringComparison.Ordinal);
 
         await AssertObstacleAsync(options with { ConfigFile = config + ".missing" }, "main.conf.missing");
-        await AssertObstacleAsync(options with { LogFile = Path.Combine(_lab.Root, "missing", "server.log") }, "cannot write its log");
-        await AssertObstacleAsync(options with { BinDirectory = _lab.Root }, "has no program postgres");
+        await AssertObstacleAsync(options with { LogFile = Path.Combine(_lab.Root, "missing", "server.log") }, "cannot write to the log file");
+        await AssertObstacleAsync(options with { BinDirectory = _lab.Root }, "postgres.bin_directory");
         await File.AppendAllTextAsync(config, $"data_directory = '{_lab.Root}'\n", Token);
         await AssertObstacleAsync(options, $"data_directory would be {_lab.Root}");
         await File.AppendAllTextAsync(config, "port = 1\n", Token);
@@ -76,7 +76,7 @@ public sealed class NextStartTests : IAsyncDisposable
 
         File.Delete(Path.Combine(primary.DataDirectory, "postgresql.conf"));
         added = _lab.Open(primary with { DataDirectory = Path.Combine(_lab.Root, "added") });
-        Assert.Contains("brings no postgresql.conf", (await PlanAsync()).Why, StringComparison.Ordinal);
+        Assert.Contains("has no postgresql.conf", (await PlanAsync()).Why, StringComparison.Ordinal);
 
         async Task<RejoinPlan> PlanAsync() =>
             RejoinRule.Decide(

@@ -31,7 +31,7 @@ public sealed class PasswordFileLoginTests
         var link = new UpstreamLink(lab.Options("pg01"), lab.Address("pg01"), connection);
         Write(file, ShortLine);
         var refused = await server.ProbeAsync(Token);
-        Assert.True(refused.RefusesAgent && refused.Evidence.Contains("No password was found", StringComparison.Ordinal), refused.Evidence);
+        Assert.True(refused.RefusesAgent && refused.Evidence.Contains("no password was found", StringComparison.Ordinal), refused.Evidence);
         await Assert.ThrowsAsync<Npgsql.NpgsqlException>(() => link.ReadAsync(Token));
 
         Write(file, "*:*:*:postgres:outdated\n");

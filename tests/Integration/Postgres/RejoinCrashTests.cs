@@ -57,7 +57,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
             await Assert.ThrowsAsync<PgClusterException>(() => broken.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
             Assert.Equal(phase, new RewindWork(Data).Phase.ToString());
             var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].Process.StartAsync(Token));
-            Assert.Contains("must not be started", refused.Message, StringComparison.Ordinal);
+            Assert.Contains("rewind of its data directory did not finish", refused.Message, StringComparison.Ordinal);
             await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].Replication.FollowAsync(_lab.Address("pg02"), Token));
             await _lab.QueryAsync("pg02", "UPDATE t SET id = id + 1");
         }
@@ -156,7 +156,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         await _lab["pg03"].Replication.PromoteAsync(Token);
         var refused = await Assert.ThrowsAsync<PgClusterException>(
             () => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg03"), false, Token));
-        Assert.Contains("has to be cloned", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("reinitialize the node", refused.Message, StringComparison.Ordinal);
         await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg03"), false, null, Token);
         await _lab.StreamsAsync("pg01");
     }

@@ -106,7 +106,7 @@ public sealed class ProbeQueryTests
         Assert.Equal(
             (NodeState.NotStreaming, NodeRole.Standby, 2, null, null),
             (status.State, status.Role, status.Timeline, status.UpstreamAddress, status.ReplayLagSeconds));
-        Assert.Contains("does not stream", status.Evidence, StringComparison.Ordinal);
+        Assert.Contains("is not streaming", status.Evidence, StringComparison.Ordinal);
     }
 
     private static string Change(params (string Name, JsonNode? Value)[] changes)

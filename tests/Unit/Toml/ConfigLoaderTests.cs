@@ -88,7 +88,7 @@ public sealed class ConfigLoaderTests : IDisposable
         var path = Write("");
         File.WriteAllBytes(path, [.. "[cluster]\nname = '"u8, 0xC3, (byte)'\'']);
 
-        AssertRefused(path, ":2:9: the byte 0xC3 is not UTF-8");
+        AssertRefused(path, ":2:9: invalid UTF-8 byte 0xC3");
     }
 
     [Fact]

@@ -146,20 +146,20 @@ public sealed class TomlReaderTests
 
     [Theory]
     [InlineData("a = “b”", 1, 5, "the typographic quote “ instead of \" or '")]
-    [InlineData("a = ['b’]", 1, 6, "a string that does not end")]
+    [InlineData("a = ['b’]", 1, 6, "unterminated string")]
     [InlineData("a =\u00a0'b'", 1, 4, "a no-break space (U+00A0)")]
     [InlineData("a = 'b'\u00a0", 1, 8, "a no-break space (U+00A0); expected the end of the line")]
     [InlineData("a = 1\n\u200bb = 2", 2, 1, "the character U+200B; expected a key")]
-    [InlineData("a = 1 # Caf\ufffd", 1, 12, "the character U+FFFD, which no text has; expected text, or \\uFFFD in a string")]
-    [InlineData("```toml\na = 1\n```\n", 1, 1, "'`' as around code in a text")]
+    [InlineData("a = 1 # Caf\ufffd", 1, 12, "invalid character U+FFFD; expected printable text, or \\uFFFD in a string")]
+    [InlineData("```toml\na = 1\n```\n", 1, 1, "a backtick (`)")]
     [InlineData("a = 'C:\\x'\nb = \"C:\\data\"", 2, 8, "or single quotes")]
     [InlineData("[a\nb = 1", 1, 3, "found the end of the line; expected ]")]
-    [InlineData("a = escape", 1, 5, "expected quotes if it is a string")]
-    [InlineData("a = key-1", 1, 5, "expected quotes if it is a string")]
-    [InlineData("a = /etc/b.pem", 1, 5, "expected quotes if it is a string")]
-    [InlineData("a = [\n  pg01,\n]", 2, 3, "expected quotes if it is a string")]
-    [InlineData("a = \"C:\\", 1, 5, "a string that does not end")]
-    [InlineData("a = \"\\u12", 1, 6, "a backslash that begins no escape")]
+    [InlineData("a = escape", 1, 5, "expected a quoted string")]
+    [InlineData("a = key-1", 1, 5, "expected a quoted string")]
+    [InlineData("a = /etc/b.pem", 1, 5, "expected a quoted string")]
+    [InlineData("a = [\n  pg01,\n]", 2, 3, "expected a quoted string")]
+    [InlineData("a = \"C:\\", 1, 5, "unterminated string")]
+    [InlineData("a = \"\\u12", 1, 6, "invalid escape sequence")]
     [InlineData("a: 1", 1, 2, "found ':'; expected =")]
     public void A_mistake_of_typing_or_copying_is_named(string toml, int line, int column, string message) =>
         AssertRefused(toml, line, column, message);
@@ -169,7 +169,7 @@ public sealed class TomlReaderTests
     {
         var error = Assert.Throws<PgClusterException>(() => TomlReader.ParseUtf8([0x1F, 0x8B, 8, 0], "x.toml"));
 
-        Assert.Equal("x.toml:1:1: a compressed file; expected the text that is in it", error.Message);
+        Assert.Equal("x.toml:1:1: the file is compressed; expected plain text", error.Message);
         Assert.Throws<PgClusterException>(() => TomlReader.ParseUtf8([.. "PK"u8, 3, 4], "x.toml"));
     }
 
@@ -222,33 +222,33 @@ public sealed class TomlReaderTests
     [InlineData("\"\"\"a\"\"\" = 1", 1, 3, "expected =")]
     [InlineData("x = 1\na = 1 b = 2", 2, 7, "found 'b'; expected the end of the line")]
     [InlineData("[a] b = 1", 1, 5, "found 'b'; expected the end of the line")]
-    [InlineData("a = on", 1, 5, "a value without quotes")]
-    [InlineData("a = pg01:5432", 1, 5, "a value without quotes")]
-    [InlineData("a = 10.0.0.1:5432", 1, 5, "expected quotes if it is a string")]
-    [InlineData("a = 10.0.0.1", 1, 5, "expected quotes if it is a string")]
+    [InlineData("a = on", 1, 5, "the unquoted value")]
+    [InlineData("a = pg01:5432", 1, 5, "the unquoted value")]
+    [InlineData("a = 10.0.0.1:5432", 1, 5, "expected a quoted string")]
+    [InlineData("a = 10.0.0.1", 1, 5, "expected a quoted string")]
     [InlineData("a = 007", 1, 5, "a number without leading zeros")]
-    [InlineData("a = 1__0", 1, 5, "no number")]
-    [InlineData("a = 1.", 1, 5, "no number")]
-    [InlineData("a = 0XFF", 1, 5, "no number")]
-    [InlineData("a = -0xFF", 1, 5, "no number")]
+    [InlineData("a = 1__0", 1, 5, "not a number")]
+    [InlineData("a = 1.", 1, 5, "not a number")]
+    [InlineData("a = 0XFF", 1, 5, "not a number")]
+    [InlineData("a = -0xFF", 1, 5, "not a number")]
     [InlineData("a = 9223372036854775808", 1, 5, "does not fit in 64 bits")]
     [InlineData("a = 0x8000000000000000", 1, 5, "does not fit in 64 bits")]
     [InlineData("a = 1e400", 1, 5, "does not fit in 64 bits")]
-    [InlineData("a = 2023-02-29", 1, 5, "no number, date, time")]
-    [InlineData("a = 0000-01-01", 1, 5, "no number, date, time")]
-    [InlineData("a = 0001-01-01T00:00:00+23:00", 1, 5, "no number, date, time")]
-    [InlineData("a = 24:00:00", 1, 5, "no number, date, time")]
+    [InlineData("a = 2023-02-29", 1, 5, "not a number, date, time")]
+    [InlineData("a = 0000-01-01", 1, 5, "not a number, date, time")]
+    [InlineData("a = 0001-01-01T00:00:00+23:00", 1, 5, "not a number, date, time")]
+    [InlineData("a = 24:00:00", 1, 5, "not a number, date, time")]
     [InlineData("a = 2023-1-1", 1, 5, "2026-01-31 or 23:59:00")]
     [InlineData("a = 07:32:00Z", 1, 5, "2026-01-31 or 23:59:00")]
-    [InlineData("a = \"open\nb = 1", 1, 5, "a string that does not end")]
-    [InlineData("a = '''open\n", 1, 5, "a string that does not end")]
-    [InlineData("a = \"x\\q\"", 1, 7, "a backslash that begins no escape")]
-    [InlineData("a = \"\\u12\"", 1, 6, "a backslash that begins no escape")]
-    [InlineData("a = \"\\uD800\"", 1, 6, "a backslash that begins no escape")]
-    [InlineData("a = \"\\UFFFFFFFF\"", 1, 6, "a backslash that begins no escape")]
-    [InlineData("a = \"\u0001\"", 1, 6, "the character U+0001")]
-    [InlineData("a = 1 # \u007f", 1, 9, "the character U+007F")]
-    [InlineData("a = 1 # b\rc = 2\n", 1, 10, "the character U+000D")]
+    [InlineData("a = \"open\nb = 1", 1, 5, "unterminated string")]
+    [InlineData("a = '''open\n", 1, 5, "unterminated string")]
+    [InlineData("a = \"x\\q\"", 1, 7, "invalid escape sequence")]
+    [InlineData("a = \"\\u12\"", 1, 6, "invalid escape sequence")]
+    [InlineData("a = \"\\uD800\"", 1, 6, "invalid escape sequence")]
+    [InlineData("a = \"\\UFFFFFFFF\"", 1, 6, "invalid escape sequence")]
+    [InlineData("a = \"\u0001\"", 1, 6, "invalid character U+0001")]
+    [InlineData("a = 1 # \u007f", 1, 9, "invalid character U+007F")]
+    [InlineData("a = 1 # b\rc = 2\n", 1, 10, "invalid character U+000D")]
     [InlineData("a = [1, 2", 1, 10, "found the end of the file; expected a comma or ]")]
     [InlineData("x = 1\na = [", 2, 6, "found the end of the file")]
     [InlineData("x = 1\na = [1,", 2, 8, "found the end of the file")]
@@ -289,7 +289,7 @@ public sealed class TomlReaderTests
         var error = Assert.Throws<PgClusterException>(() => TomlReader.ParseUtf8([.. "\uFEFFé = 1\nb = '"u8, 0xFF, .. "'"u8], "x.toml"));
 
         Assert.Equal(Reason.InvalidConfiguration, error.Reason);
-        Assert.StartsWith("x.toml:2:6: the byte 0xFF is not UTF-8", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith("x.toml:2:6: invalid UTF-8 byte 0xFF", error.Message, StringComparison.Ordinal);
         Assert.Throws<PgClusterException>(() => TomlReader.ParseUtf8([.. "a = 'é"u8[..^1]], "x.toml"));
     }
 
