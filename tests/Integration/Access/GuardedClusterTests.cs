@@ -38,7 +38,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         // What the caller's own file says counts for nothing at the agent.
         await using var bold = lab.As(lab.People.Scraper, mayLoseData: "scraper");
         var refused = await RunAsync(bold, forced);
-        Assert.Contains("'scraper' may not accept the loss", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("'scraper' is not allowed to accept the loss", refused.Error, StringComparison.Ordinal);
         Assert.Equal(NodeRole.Standby, (await lab.Peers.Node(forced.Target).GetStatusAsync(Token)).Postgres.Role);
 
         var report = await RunAsync(named, forced);
@@ -82,7 +82,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         await lab.Store.PutAsync(
             StoreKeys.Members + standby, new MemberRecord { DataDirectory = data, LogFile = log }.ToJson(), null, Token);
         await Poll.UntilAsync(
-            "the agent names them", () => lab.LogOf("agent-" + standby).Contains("etcd names data_directory", StringComparison.Ordinal));
+            "the agent names them", () => lab.LogOf("agent-" + standby).Contains("Ignoring data_directory", StringComparison.Ordinal));
         await lab.StandbyAsync();
         await lab.EndPostmasterAsync(standby, UnixSignal.Kill);
         await lab.StandbyAsync();
@@ -100,7 +100,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         var byFile = await DefineAsync("postgres", lab.Config.Postgres.PasswordFile);
         var without = await DefineAsync("postgres", "/dev/null");
 
-        Assert.Contains("can read a password among the arguments", among.Error, StringComparison.Ordinal);
+        Assert.Contains("can read a password in the arguments", among.Error, StringComparison.Ordinal);
         Assert.DoesNotContain(password, among.Output + among.Error, StringComparison.Ordinal);
         Assert.Equal((0, ""), (byFile.ExitCode, byFile.Error));
         Assert.NotEqual(0, without.ExitCode);
@@ -184,7 +184,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         Assert.Equal(StatusCode.ResourceExhausted, tooLong.StatusCode);
         Assert.Equal((true, true, term), (agent.IsRunning, server.IsRunning, await TermAsync()));
         Assert.InRange(
-            lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Connections are refused", StringComparison.Ordinal)), 1, 5);
+            lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Refused a connection from", StringComparison.Ordinal)), 1, 5);
 
         async Task<string?> TermAsync() =>
             LeaderHeartbeat.FromJson((await lab.Store.GetAsync(StoreKeys.LeaderHeartbeat, Token))?.Value)?.Term;

@@ -168,7 +168,7 @@ public sealed class PgBouncerRestartTests
         await AssertRefusedAsync(bouncer, Reason.PreflightFailed, "paused");
         await console.ResumeAsync(Token);
         await bouncer.CommandAsync("DISABLE", "app");
-        await AssertRefusedAsync(bouncer, Reason.PreflightFailed, "disabled");
+        await AssertRefusedAsync(bouncer, Reason.PreflightFailed, "DISABLE");
         await bouncer.CommandAsync("ENABLE", "app");
 
         Assert.Equal(old, bouncer.Pid);
@@ -289,7 +289,7 @@ public sealed class PgBouncerRestartTests
         var error = await Assert.ThrowsAsync<PgClusterException>(() => RestartOf(bouncer).WaitUntilCalmAsync(mayDrop: false, Token));
 
         Assert.Equal(Reason.PreflightFailed, error.Reason);
-        Assert.Contains("1 of its clients wait", error.Message, StringComparison.Ordinal);
+        Assert.Contains("1 of its clients keep waiting", error.Message, StringComparison.Ordinal);
         await transaction.CommitAsync(Token);
         Assert.Equal("served", await waiting);
     }
@@ -318,7 +318,7 @@ public sealed class PgBouncerRestartTests
         await secret.OpenAsync(Token);
         await AskAsync(secret, "SELECT 'served'");
 
-        await AssertRefusedAsync(bouncer, Reason.PreflightFailed, "1 of its 2 clients would be dropped");
+        await AssertRefusedAsync(bouncer, Reason.PreflightFailed, "1 of its 2 clients would be disconnected");
         await AskAsync(secret, "SELECT 'served'");
         var result = await RestartOf(bouncer).RunAsync(mayDrop: true);
 

@@ -36,7 +36,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
             checks.Where(c => Settings.Contains(c.Name) && c.Status != CheckStatus.Passed)
                 .Select(c => $"{c.Status} {c.Name} {c.Evidence.Split(':')[0]}"));
         Assert.Contains(
-            "have waited 3 s (query_wait_timeout)", checks.Single(c => c.Name == "QueryWaitTimeout").Evidence, StringComparison.Ordinal);
+            "3 s (query_wait_timeout)", checks.Single(c => c.Name == "QueryWaitTimeout").Evidence, StringComparison.Ordinal);
 
         // As their files have them: other classes go on with these poolers.
         await SetAsync("app", "query_wait_timeout", 120);

@@ -127,7 +127,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
         Assert.StartsWith(
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"pg01: process {old} ({PgBouncerServer.Version}) is process {now} ({PgBouncerServer.Version}) now, with "),
+                $"pg01: process {now} ({PgBouncerServer.Version}) replaced process {old} ({PgBouncerServer.Version}) in "),
             said, StringComparison.Ordinal);
     }
 

@@ -209,7 +209,7 @@ public sealed class LibpqConformanceTests(LibpqLab lab) : IClassFixture<LibpqLab
         using var silent = new TcpListener(IPAddress.Loopback, 0);
         silent.Start();
 
-        Assert.Contains("did not answer in time", await FailAsync($"postgresql://ann@{silent.LocalEndpoint}/x?connect_timeout=1"));
+        Assert.Contains("did not respond in time", await FailAsync($"postgresql://ann@{silent.LocalEndpoint}/x?connect_timeout=1"));
         Assert.Contains("check sslrootcert", await FailAsync(lab.Fill(Tls + "?sslmode=require&sslrootcert={stranger}", "")));
 
         static async Task<string> FailAsync(string uri)

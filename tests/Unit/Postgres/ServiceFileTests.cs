@@ -21,7 +21,7 @@ public sealed class ServiceFileTests : IDisposable
 
     [Theory]
     [InlineData("service=bad", "line 10 of")]
-    [InlineData("service=sho", "'sho' is in none of")]
+    [InlineData("service=sho", "'sho' is not defined in")]
     public void An_error_names_the_file_and_repeats_no_line(string text, string named)
     {
         var message = Assert.Throws<PgClusterException>(() => LibpqUri.Parse(text)).Message;
