@@ -198,7 +198,7 @@ Describe 'pgcluster roles plan' {
         $three | ConvertTo-Json | Set-Content -Path $file
         $text = & $program.FullName roles plan $file --handover pg03 2>&1 | Out-String
         $text | Should -Match 'warning: pg03 stays a synchronous candidate'
-        $text | Should -Match 'nothing is to be done'
+        $text | Should -Match 'no role changes are needed'
         $text = & $program.FullName roles plan $file --handover pg03 --mode relaxed 2>&1 | Out-String
         $text | Should -Match 'Voter -> Spare'
     }

@@ -102,7 +102,7 @@ Describe 'A switchover' -Tag Cluster {
         # Nobody can ask a server how much room its disk has.
         $plan.Checks | Where-Object Status -NE 'Passed' | ForEach-Object Name | Should -Be 'DiskSpace'
         $plan.Checks | Where-Object { -not $_.Evidence } | Should -BeNullOrEmpty
-        ($plan | Out-String) | Should -Match 'Switchover of'
+        ($plan | Out-String) | Should -Match 'Database move of'
     }
 
     It 'shows its steps with -WhatIf and changes nothing' {
@@ -129,7 +129,7 @@ Describe 'A switchover' -Tag Cluster {
         $report.PausedSeconds | Should -BeGreaterThan 0
         $report.PausedSeconds | Should -BeLessThan $report.DurationSeconds
         @($report.Steps | Where-Object Succeeded -EQ $false) | Should -BeNullOrEmpty
-        ($report | Out-String) | Should -Match 'Switchover of .*: Succeeded'
+        ($report | Out-String) | Should -Match 'Database move of .*: Succeeded'
         Invoke-Sql $new 'select count(*) from orders' | Should -Be 1000
         Invoke-Sql $new 'select count(*) from parts' | Should -Be 100
     }

@@ -46,7 +46,7 @@ Describe 'Repairing a node' -Tag Cluster {
     It 'asks before it replaces a data directory, and fails where nobody can be asked' {
         $node = Get-Standby
         $text = Invoke-Fresh "Import-Module '$path'; try { Repair-PgClusterNode $node -Method Clone -ConfigFile '$($playground.ConfigFile)' 3>`$null } catch { `"refused: `$_`" }"
-        $text | Should -Match '^refused: .*NonInteractive'
+        $text | Should -Match '^refused: .*(NonInteractive|not interactive)'
         @(Get-PgClusterHistory | Where-Object Kind -EQ 'repair').Count | Should -Be 0
     }
 
