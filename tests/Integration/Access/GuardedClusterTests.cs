@@ -76,7 +76,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
             null, Token);
         await Poll.UntilAsync(
             "the agent names it",
-            () => lab.LogOf("agent-" + standby).Contains("/members/pg09 in etcd is left out: its host", StringComparison.Ordinal));
+            () => lab.LogOf("agent-" + standby).Contains("Ignoring the etcd key /members/pg09: its host", StringComparison.Ordinal));
         Assert.Equal(["pg01", "pg02"], await lab.Cluster.GetNodeNamesAsync(Token));
 
         await lab.Store.PutAsync(
@@ -184,7 +184,8 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         Assert.Equal(StatusCode.ResourceExhausted, tooLong.StatusCode);
         Assert.Equal((true, true, term), (agent.IsRunning, server.IsRunning, await TermAsync()));
         Assert.InRange(
-            lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Refused a connection from", StringComparison.Ordinal)), 1, 5);
+            lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Refused a connection from", StringComparison.Ordinal)), 1,
+            5);
 
         async Task<string?> TermAsync() =>
             LeaderHeartbeat.FromJson((await lab.Store.GetAsync(StoreKeys.LeaderHeartbeat, Token))?.Value)?.Term;

@@ -86,7 +86,7 @@ public sealed class RootTests : IAsyncDisposable
         var error = await Assert.ThrowsAsync<PgClusterException>(
             () => DaemonHandoff.StartAsync(config, "proxy-app", false, TimeProvider.System, NullLogger<DaemonHandoff>.Instance, Token));
 
-        Assert.Contains("belongs to user", error.Message, StringComparison.Ordinal);
+        Assert.Contains("is owned by user", error.Message, StringComparison.Ordinal);
     }
 
     // Also shows that this thread is root again.

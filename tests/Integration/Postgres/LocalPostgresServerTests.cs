@@ -295,7 +295,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var server = _lab.Open(options with { Port = options.Port + 1 });
         var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Process.StartAsync(Token));
         Assert.Contains(
-            $"port {options.Port}, but the node's port in the PgCluster configuration is {options.Port + 1}", error.Message, StringComparison.Ordinal);
+            $"port {options.Port}, but the node's port in the PgCluster configuration is {options.Port + 1}", error.Message,
+            StringComparison.Ordinal);
     }
 
     [Fact]

@@ -44,7 +44,8 @@ public sealed class NextStartTests : IAsyncDisposable
             "max_connections is set on the postmaster's command line", Assert.Single(found.Differences), StringComparison.Ordinal);
 
         await AssertObstacleAsync(options with { ConfigFile = config + ".missing" }, "main.conf.missing");
-        await AssertObstacleAsync(options with { LogFile = Path.Combine(_lab.Root, "missing", "server.log") }, "cannot write to the log file");
+        await AssertObstacleAsync(
+            options with { LogFile = Path.Combine(_lab.Root, "missing", "server.log") }, "cannot write to the log file");
         await AssertObstacleAsync(options with { BinDirectory = _lab.Root }, "postgres.bin_directory");
         await File.AppendAllTextAsync(config, $"data_directory = '{_lab.Root}'\n", Token);
         await AssertObstacleAsync(options, $"data_directory would be {_lab.Root}");
