@@ -31,7 +31,7 @@ public sealed class ClusterHealthTests(ClusterLab lab)
         // Two of three are left to say so; at once it is only this caller that does.
         var seen = (await lab.Cluster.GetNodeHealthAsync(Token)).Single(n => n.Name == killed);
         Assert.Equal(HealthState.Unhealthy, seen.Local);
-        Assert.Contains("PostgreSQL does not answer", seen.Evidence, StringComparison.Ordinal);
+        Assert.Contains("PostgreSQL does not respond", seen.Evidence, StringComparison.Ordinal);
         await UntilAsync(
             "the quorum says so",
             nodes => nodes.Single(n => n.Name == killed) is { Consensus: HealthState.Unhealthy, HealthyVotes: 0, Voters: 3 });
@@ -41,7 +41,7 @@ public sealed class ClusterHealthTests(ClusterLab lab)
         var quorum = await lab.Cluster.GetQuorumAsync(Token);
         Assert.True(quorum.HasQuorum);
         Assert.Equal([killed], quorum.Missing);
-        Assert.StartsWith("has not looked for ", quorum.Observers.Single(o => o.Name == killed).Evidence, StringComparison.Ordinal);
+        Assert.StartsWith("last probed ", quorum.Observers.Single(o => o.Name == killed).Evidence, StringComparison.Ordinal);
 
         await lab.StartAgainAsync("agent-" + killed);
         await UntilAsync(
@@ -89,7 +89,7 @@ public sealed class ClusterHealthTests(ClusterLab lab)
         using var refused = lab.StartCommandLine("observe", "--name", "pg01");
         await refused.WaitForExitAsync(Token);
         Assert.Equal((2, true), (refused.ExitCode,
-            (await refused.StandardError.ReadToEndAsync(Token)).Contains("its agent votes under that name", StringComparison.Ordinal)));
+            (await refused.StandardError.ReadToEndAsync(Token)).Contains("is the name of a node", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -146,7 +146,7 @@ public sealed class ClusterHealthTests(ClusterLab lab)
             var error = await Assert.ThrowsAsync<PgClusterException>(
                 () => lab.Cluster.FindReadNodeAsync(new ReadRequest { PastLsn = new Lsn(ulong.MaxValue) }, Token));
             Assert.Equal(Reason.NoSuitableNode, error.Reason);
-            Assert.All(standbys, s => Assert.Contains($"{s} has replayed ", error.Message, StringComparison.Ordinal));
+            Assert.All(standbys, s => Assert.Contains($"{s} has not replayed ", error.Message, StringComparison.Ordinal));
         }
         finally
         {
@@ -160,7 +160,8 @@ public sealed class ClusterHealthTests(ClusterLab lab)
             new Uri(new Uri(lab.Info.Servers.Single(s => s.Name == other).Http), "/replica?lag=lots"), Token);
         Assert.Equal(HttpStatusCode.BadRequest, bad.StatusCode);
         Assert.StartsWith(
-            "lag=lots is no limit; expected a size such as 16MB", await bad.Content.ReadAsStringAsync(Token), StringComparison.Ordinal);
+            "invalid lag limit lag=lots; expected a size such as 16MB", await bad.Content.ReadAsStringAsync(Token),
+            StringComparison.Ordinal);
     }
 
     private async Task UntilAsync(string what, Func<IReadOnlyList<NodeHealth>, bool> holds)

@@ -36,7 +36,7 @@ public sealed class HealthStoreTests
         await Poll.UntilAsync("both votes are seen", () => watcher.Watch.Now().Voters is ["P1", "P2"]);
         var verdict = watcher.Watch.Now().Of("G1");
         Assert.Equal((HealthState.Unhealthy, 0, 2), (verdict.State, verdict.HealthyVotes, verdict.Needed));
-        Assert.All(verdict.Votes, v => Assert.Contains("PostgreSQL does not answer at 127.0.0.1:1", v.Evidence, StringComparison.Ordinal));
+        Assert.All(verdict.Votes, v => Assert.Contains("PostgreSQL does not respond at 127.0.0.1:1", v.Evidence, StringComparison.Ordinal));
         Assert.Empty(first.Failures);
         Assert.Empty(second.Failures);
 

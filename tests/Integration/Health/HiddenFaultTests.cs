@@ -149,7 +149,7 @@ public sealed class HiddenFaultTests(ClusterLab lab)
             await Poll.UntilAsync("reads go to the other standby only", async () =>
                 (await lab.Cluster.FindReadNodeAsync(new ReadRequest { MaxLag = TimeSpan.FromSeconds(2) }, Token))
                     .Considered.Single(c => c.Node == standby).Reasons
-                    .Any(r => r.Contains("s behind, the limit is 2 s", StringComparison.Ordinal)));
+                    .Any(r => r.Contains("s behind (limit 2 s)", StringComparison.Ordinal)));
         }
         finally
         {

@@ -38,7 +38,8 @@ public sealed class NotifiedClusterTests
         await using var cluster = ClusterConnection.Open(lab.Info.ConfigFile);
         var diagnostics = await cluster.GetDiagnosticsAsync(Token);
         Assert.Contains(
-            "no such receiver", (await diagnostics.TestNotificationAsync("pg01", "hook", Token)).Error, StringComparison.Ordinal);
+            "the receiver is not configured", (await diagnostics.TestNotificationAsync("pg01", "hook", Token)).Error,
+            StringComparison.Ordinal);
         var trust = new Dictionary<string, string?>
         {
             ["SSL_CERT_FILE"] = Write("trusted.pem", await File.ReadAllTextAsync(certificates.CaFile, Token))
@@ -80,8 +81,8 @@ public sealed class NotifiedClusterTests
         IEnumerable<JsonNode> Events(string kind) =>
             web.Got.Select(body => JsonNode.Parse(body)!).Where(e => (long)e["revision"]! > before && (string?)e["kind"] == kind);
 
-        int Told(string kind, string start) =>
-            Events(kind).Count(e => ((string)e["evidence"]!).StartsWith(start, StringComparison.Ordinal));
+        int Told(string kind, string operationKind) =>
+            Events(kind).Count(e => ((string?)e["operation_kind"] ?? "") == operationKind);
 
         string?[] Health(string node) =>
             [.. Events("HealthChanged").Where(e => (string?)e["node"] == node && e["condition"] is null).Select(e => (string?)e["health"])];

@@ -73,7 +73,7 @@ public sealed class NotifierTests : IDisposable
         web.Refusals.Enqueue(307);
         foreach (var (url, said) in new[]
         {
-            (web.Url, "HTTP 307"), (stranger.Url, "SecureConnectionError"), ("s3cret", "is no https:// URL")
+            (web.Url, "HTTP 307"), (stranger.Url, "SecureConnectionError"), ("s3cret", "is not an https:// URL")
         })
         {
             await File.WriteAllTextAsync(_file, url, Token);
@@ -113,8 +113,8 @@ public sealed class NotifierTests : IDisposable
 
         Assert.Null(await ErrorOfAsync(program with { Command = ["tee", _file] }));
         Assert.Equal(Happened.Evidence, (string?)JsonNode.Parse(await File.ReadAllTextAsync(_file, Token))!["evidence"]);
-        Assert.Contains("exit code 1", await ErrorOfAsync(program with { Command = ["false"] }), StringComparison.Ordinal);
-        Assert.Contains("not done within",
+        Assert.Contains("exited with code 1", await ErrorOfAsync(program with { Command = ["false"] }), StringComparison.Ordinal);
+        Assert.Contains("timed out after",
             await ErrorOfAsync(program with { Command = ["sleep", "600"], Timeout = TimeSpan.FromSeconds(0.1) }), StringComparison.Ordinal);
     }
 }

@@ -48,7 +48,7 @@ public sealed class OnCallTests : IDisposable
     }
 
     [Theory]
-    [InlineData("manual", "Commits are blocked: too few synchronous standbys stream", "Commits are no longer blocked")]
+    [InlineData("manual", "Commits are blocked: too few synchronous standbys are streaming", "Commits are no longer blocked")]
     [InlineData("availability", "Commits no longer wait for a standby", "Commits wait for a standby again")]
     public async Task The_loss_of_all_standbys_is_reported_and_so_is_their_return(string mode, string begins, string ends)
     {
@@ -63,14 +63,14 @@ public sealed class OnCallTests : IDisposable
         }
 
         await UntilTitleAsync(_onCall, begins);
-        await UntilTitleAsync(_onCall, "No standby could replace the primary");
+        await UntilTitleAsync(_onCall, "No standby is eligible for failover");
         foreach (var standby in standbys)
         {
             await lab.StartAgainAsync("agent-" + standby);
         }
 
         await UntilTitleAsync(_chat, ends);
-        await UntilTitleAsync(_chat, "A standby could replace the primary again");
+        await UntilTitleAsync(_chat, "A standby is eligible for failover again");
         Assert.Single(Titles(_chat), begins);
         Assert.Single(Titles(_chat), ends);
         Assert.DoesNotContain(ends, Titles(_onCall));

@@ -94,7 +94,7 @@ internal static class RoleLabs
         var operation = await lab.Cluster.PrepareAsync(request, ClusterLab.Token);
         var (report, suspension) = (await operation.RunAsync(null, ClusterLab.Token), operation.Details);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
-        Assert.Equal(("handover", true, "handed over by it@here: it"), (report.Kind, suspension!.HandsOver, suspension.ToString()));
+        Assert.Equal(("handover", true, "drained by it@here: it"), (report.Kind, suspension!.HandsOver, suspension.ToString()));
         return report;
     }
 

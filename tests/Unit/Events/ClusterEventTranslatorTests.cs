@@ -25,7 +25,9 @@ public sealed class ClusterEventTranslatorTests
                 (StoreKeys.History + "1", Report("1", "failover"))),
             At(0));
         Assert.Equal((ClusterEventKind.Current, "pg01", 9L), (first.Kind, first.Node, first.Revision));
-        Assert.Equal("pg01 leads; the primary is pg01 (h:5001); suspended by me@here until 2026-01-01 01:00:00Z", first.Evidence);
+        Assert.Equal(
+            "pg01 is the leader; the primary is pg01 (h:5001); automatic failover is suspended by me@here until 2026-01-01 01:00:00Z",
+            first.Evidence);
     }
 
     [Fact]
@@ -97,12 +99,12 @@ public sealed class ClusterEventTranslatorTests
         Assert.Empty(Put(6, 2.3, StoreKeys.Operation, new OperationDecision("op", DecisionState.Promoted, "pg01", "pg02", 2).ToJson()));
         var published = Assert.Single(Put(7, 2.4, Primary, "h:5002"));
         Assert.Equal(
-            (ClusterEventKind.PrimaryPublished, "pg02", "the primary is pg02 (h:5002), before it was pg01 (h:5001)"),
+            (ClusterEventKind.PrimaryPublished, "pg02", "the primary changed from pg01 (h:5001) to pg02 (h:5002)"),
             (published.Kind, published.Node, published.Evidence));
         var ended = Assert.Single(Put(8, 3, StoreKeys.History + "op", Report("op", "failover")));
         Assert.Equal(
             (ClusterEventKind.OperationEnded, "pg02", "op", OperationOutcome.Succeeded, "me@here", "a try", 2.0,
-                "failover: Succeeded, pg01 to pg02"),
+                "failover: Succeeded, the primary moved from pg01 to pg02"),
             (ended.Kind, ended.Node, ended.Operation, ended.Outcome, ended.Actor, ended.Why, ended.DurationSeconds, ended.Evidence));
     }
 
@@ -117,12 +119,12 @@ public sealed class ClusterEventTranslatorTests
         Put(3, 2, StoreKeys.Operation, new OperationDecision("u", DecisionState.Running, "pg02", "pg01").ToJson());
         var off = Assert.Single(
             Put(4, 3, StoreKeys.Operation, new OperationDecision("u", DecisionState.Abandoned, "pg02", "pg01").ToJson()));
-        Assert.Equal(("pg02", "called off: pg02 stays the primary"), (off.Node, off.Evidence));
+        Assert.Equal(("pg02", "the failover was canceled: pg02 stays the primary"), (off.Node, off.Evidence));
     }
 
     [Theory]
-    [InlineData(600, "ended early; me@here had asked for it until 2026-01-01 01:00:00Z")]
-    [InlineData(3600, "its time is over; me@here had asked for it")]
+    [InlineData(600, "maintenance mode ended early; me@here had set it until 2026-01-01 01:00:00Z")]
+    [InlineData(3600, "maintenance mode set by me@here expired")]
     public void A_suspension_begins_and_ends(double after, string evidence)
     {
         _translator.Begin(Range(1), At(0));
@@ -147,7 +149,7 @@ public sealed class ClusterEventTranslatorTests
         Assert.Equal(
             (ClusterEventKind.HealthChanged, "pg01", HealthState.Unhealthy, 5L),
             (changed.Kind, changed.Node, changed.Health, changed.Revision));
-        Assert.StartsWith("was Healthy; pg01 is Unhealthy", changed.Evidence, StringComparison.Ordinal);
+        Assert.StartsWith("pg01 is Unhealthy", changed.Evidence, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -253,7 +255,7 @@ public sealed class ClusterEventTranslatorTests
         Assert.Empty(Put(2, 1, StoreKeys.Members + "pg04", member));
         Assert.Equal(["pg01", "pg02", "pg04"], _translator.Nodes.Select(n => n.Name));
         var published = Assert.Single(Put(3, 2, Primary, "h:5004"));
-        Assert.Equal(("pg04", "the primary is pg04 (h:5004), before it was pg01 (h:5001)"), (published.Node, published.Evidence));
+        Assert.Equal(("pg04", "the primary changed from pg01 (h:5001) to pg04 (h:5004)"), (published.Node, published.Evidence));
 
         Assert.Empty(Delete(4, 3, StoreKeys.Members + "pg04"));
         Assert.Equal(2, _translator.Nodes.Count);

@@ -246,7 +246,7 @@ public sealed class WriteLedgerTests
 
         var report = Read(ledger, []);
 
-        Assert.Equal((21, 80L), (report.Errors.Count, report.Errors.Single(e => e.Text == "others").Count));
+        Assert.Equal((21, 80L), (report.Errors.Count, report.Errors.Single(e => e.Text == "other errors").Count));
     }
 
     [Fact]

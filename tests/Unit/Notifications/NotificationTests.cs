@@ -44,12 +44,12 @@ public sealed class NotificationTests
 
     [Theory]
     [InlineData("", "url_file is missing")]
-    [InlineData("url_file = 'https://example.org/s3cret'", "a file that holds the URL")]
+    [InlineData("url_file = 'https://example.org/s3cret'", "a file that contains the URL")]
     [InlineData("url = 'https://example.org/s3cret'", "url_file")]
     [InlineData("type = 'program'", "command is missing")]
     [InlineData("type = 'mail'", "server is missing")]
     [InlineData(Mail + "events = ['Failover']", "\"LeaderLost\"")]
-    [InlineData(Mail + "user = 'u'", "both or none")]
+    [InlineData(Mail + "user = 'u'", "must be set together")]
     [InlineData(Mail + "user = 'u'\npassword_file = '/p'\nstarttls = false", "clear text")]
     public void A_receiver_that_cannot_work_is_refused(string options, string said)
     {

@@ -162,7 +162,7 @@ public sealed class RejoinRuleTests
         Assert.Equal(
             (Lsn.Parse("0/500"), 2, 0x100L, true),
             (plan.Fork!.Value, plan.DiscardedTimeline!.Value, plan.DiscardedBytes!.Value, plan.KeepCopy));
-        Assert.Contains("beyond what pg02 has", plan.Why, StringComparison.Ordinal);
+        Assert.Contains("has diverged", plan.Why, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -27,15 +27,15 @@ public sealed class RepairPlanTests
             { "streams elsewhere", v => v.With("pg03", n => n with { Upstream = "pg02" }), "pg03", RepairMethod.Auto, null, "" },
             { "streams an old timeline", v => v.With("pg03", n => n with { Timeline = 4 }), "pg03", RepairMethod.Auto, null, "" },
             { "unknown", v => v, "pg09", RepairMethod.Auto, Reason.NodeNotFound, "pg01, pg02, pg03" },
-            { "leads", v => v, "pg01", RepairMethod.Clone, Reason.NodeNeeded, "pg01 leads" },
+            { "leads", v => v, "pg01", RepairMethod.Clone, Reason.NodeNeeded, "pg01 is the leader" },
             {
                 "holds the lease, and is down", v => (v with { Leader = new LeaderRecord("pg03", 5, "t") }).Down("pg03"), "pg03",
-                RepairMethod.Auto, Reason.NodeNeeded, "pg03 leads"
+                RepairMethod.Auto, Reason.NodeNeeded, "pg03 is the leader"
             },
             { "no primary", v => v.Down("pg01").Down("pg03"), "pg03", RepairMethod.Auto, Reason.NoPrimary, "no primary" },
             {
                 "a primary without the lease", v => (v with { Leader = null }).Down("pg03"), "pg03", RepairMethod.Auto, Reason.NoPrimary,
-                "nobody holds the leader's lease"
+                "no node holds the leader lease"
             },
             { "silent agent", v => v.Silent("pg03"), "pg03", RepairMethod.Auto, Reason.AgentUnreachable, "connection refused" },
             {
@@ -116,7 +116,7 @@ public sealed class RepairPlanTests
     {
         var found = Ahead with { Node = Ahead.Node with { SystemIdentifier = "2" } };
 
-        Assert.Contains("of another cluster", Assess(found, Request).Operation.Refusal!.Message, StringComparison.Ordinal);
+        Assert.Contains("belongs to another cluster", Assess(found, Request).Operation.Refusal!.Message, StringComparison.Ordinal);
         Assert.Null(Assess(found, Request with { Method = RepairMethod.Clone }).Operation.Refusal);
     }
 
@@ -137,8 +137,8 @@ public sealed class RepairPlanTests
     [InlineData(RejoinMethod.Rewind, 100L, RejoinMethod.Rewind, 101L, "101 bytes")]
     [InlineData(RejoinMethod.Rewind, null, RejoinMethod.Rewind, 101L, null)]
     [InlineData(RejoinMethod.Rewind, 100L, RejoinMethod.Rewind, null, null)]
-    [InlineData(RejoinMethod.Follow, 0L, RejoinMethod.Rewind, 1L, "a Rewind by now")]
-    [InlineData(RejoinMethod.Rewind, 1L, RejoinMethod.Clone, 1L, "a Clone by now")]
+    [InlineData(RejoinMethod.Follow, 0L, RejoinMethod.Rewind, 1L, "now needs method Rewind")]
+    [InlineData(RejoinMethod.Rewind, 1L, RejoinMethod.Clone, 1L, "now needs method Clone")]
     [InlineData(RejoinMethod.Clone, 1L, RejoinMethod.Impossible, 1L, "because")]
     internal void An_agent_does_no_more_than_was_ordered(RejoinMethod planned, long? most, RejoinMethod now, long? bytes, string? against)
     {

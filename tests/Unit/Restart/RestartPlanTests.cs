@@ -91,9 +91,12 @@ public sealed class RestartPlanTests
         { "unknown", v => v, ["pg09"], Reason.NodeNotFound, "pg09" },
         { "silent", v => v.Silent("pg03"), ["pg03"], Reason.AgentUnreachable, "connection refused" },
         { "down", v => v.Down("pg03"), ["pg03"], Reason.PostgresUnavailable, "pg03 is Stopped" },
-        { "no primary", v => v.Down("pg01"), ["pg03"], Reason.NoPrimary, "nobody runs" },
-        { "no leader", v => v with { Leader = null }, ["pg03"], Reason.NoPrimary, "nobody holds" },
-        { "archiver", v => v.Server("pg01", s => s with { ArchiverFailing = true }), ["pg01"], Reason.PreflightFailed, "last run failed" },
+        { "no primary", v => v.Down("pg01"), ["pg03"], Reason.NoPrimary, "no node runs" },
+        { "no leader", v => v with { Leader = null }, ["pg03"], Reason.NoPrimary, "no node holds" },
+        {
+            "archiver", v => v.Server("pg01", s => s with { ArchiverFailing = true }), ["pg01"], Reason.PreflightFailed,
+            "archive_command failed"
+        },
         {
             "pooler",
             v => v with
@@ -107,7 +110,7 @@ public sealed class RestartPlanTests
             "order",
             v => v.Server("pg01", s => s with { HotStandbyLimits = Senders, PendingSettings = [new("max_wal_senders", "10", "20")] })
                 .Server("pg02", s => s with { HotStandbyLimits = Senders }),
-            null, Reason.PreflightFailed, "pg02 would have max_wal_senders = 10"
+            null, Reason.PreflightFailed, "pg02 would stop replaying WAL, because it would have max_wal_senders = 10"
         },
     };
 

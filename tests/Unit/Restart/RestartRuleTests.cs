@@ -58,15 +58,16 @@ public sealed class RestartRuleTests
     public void Each_place_has_its_reason()
     {
         var up = RestartRule.Decide([Primary("200"), Standby("pg02", "200", sync: true)], ["pg01", "pg02"]).Nodes;
-        Assert.Equal("a synchronous standby, after those that no commit waits for; max_connections: 100 -> 200", up[0].Why);
-        Assert.Equal("the primary, in place, after the standbys; max_connections: 100 -> 200", up[1].Why);
+        Assert.Equal("a synchronous standby, restarted after the asynchronous ones; max_connections: 100 -> 200", up[0].Why);
+        Assert.Equal("the primary, restarted in place after the standbys; max_connections: 100 -> 200", up[1].Why);
 
         var down = RestartRule.Decide([Primary("50"), Standby("pg02", "50")], ["pg01", "pg02"]).Nodes;
         Assert.Equal(
-            "the primary, in place, first: max_connections goes down, and a standby must not have less than its primary; "
+            "the primary, restarted in place first because max_connections is being lowered, and a standby must not have a lower value "
+                + "than its primary; "
                 + "max_connections: 100 -> 50",
             down[0].Why);
-        Assert.Equal("a standby, after the primary; max_connections: 100 -> 50", down[1].Why);
+        Assert.Equal("a standby, restarted after the primary; max_connections: 100 -> 50", down[1].Why);
     }
 
     [Fact]
@@ -74,7 +75,9 @@ public sealed class RestartRuleTests
     {
         var obstacle = RestartRule.Decide([Primary("200"), Standby("pg02")], ["pg01"]).Obstacle;
 
-        Assert.StartsWith("pg02 would have max_connections = 100 while pg01, the primary, has 200", obstacle, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "pg02 would stop replaying WAL, because it would have max_connections = 100 while the primary pg01 has 200", obstacle,
+            StringComparison.Ordinal);
     }
 
     private static RestartNode Primary(string? connections = null, string? senders = null) =>

@@ -7,7 +7,7 @@ public sealed class StandbyLimitsTests
     [Theory]
     [InlineData(100, 100, "")]
     [InlineData(200, 100, "")]
-    [InlineData(150, 200, "max_connections = 150, and its primary has 200")]
+    [InlineData(150, 200, "max_connections = 150, but the primary has 200")]
     [InlineData(null, 200, "")]
     [InlineData(100, null, "")]
     public void A_standby_needs_what_its_primary_has(int? standby, int? primary, string shortage) =>

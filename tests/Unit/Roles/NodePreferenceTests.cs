@@ -13,19 +13,19 @@ public sealed class NodePreferenceTests
         { "received", Plain with { Received = new Lsn(2) }, Better with { Received = new Lsn(1) }, "more WAL" },
         {
             "whom commits wait for", Plain with { SyncState = SyncState.Quorum },
-            Better with { SyncState = SyncState.Potential, Received = default }, "is Quorum and it is Potential"
+            Better with { SyncState = SyncState.Potential, Received = default }, "is Quorum and this node is Potential"
         },
         {
             "weight", Plain with { Weight = 1 }, Plain with { Name = "pg01", FailureDomain = "b", LagBytes = 0, Streams = true },
-            "weight 1 and it has 0"
+            "weight 1 and this node has 0"
         },
         {
             "another domain", Plain with { FailureDomain = "b" }, Plain with { Name = "pg01", LagBytes = 0, Streams = true },
-            "another failure domain than a"
+            "outside failure domain a"
         },
-        { "lag", Plain with { LagBytes = 5 }, Plain with { Name = "pg01", LagBytes = 6, Streams = true }, "less to replay" },
-        { "unknown lag", Plain with { LagBytes = 5 }, Plain with { Name = "pg01" }, "less to replay" },
-        { "streaming", Plain with { Streams = true }, Plain with { Name = "pg01" }, "streams already" },
+        { "lag", Plain with { LagBytes = 5 }, Plain with { Name = "pg01", LagBytes = 6, Streams = true }, "less WAL to replay" },
+        { "unknown lag", Plain with { LagBytes = 5 }, Plain with { Name = "pg01" }, "less WAL to replay" },
+        { "streaming", Plain with { Streams = true }, Plain with { Name = "pg01" }, "already streaming" },
         { "name", Plain, Plain with { Name = "pg06" }, "by name" },
     };
 

@@ -63,14 +63,14 @@ public sealed class RoleMemberReaderTests
     [InlineData("[", "not valid JSON")]
     [InlineData("{}", "expected an array of members")]
     [InlineData("[1]", "expected an array of members")]
-    [InlineData("""[{ "role": "spare" }]""", "a member has no name; its fields are role")]
-    [InlineData("[{}]", "a member has no name; its fields are none")]
-    [InlineData("""[{ "name": "pg01", "wieght": 3 }]""", "pg01 has a field 'wieght' that no member has; known are name, role")]
-    [InlineData("""[{ "name": "pg01", "role": "leader" }]""", "role of pg01 is 'leader'; known are Primary, Spare, StandBy, Voter")]
+    [InlineData("""[{ "role": "spare" }]""", "a member has no name (fields found: role)")]
+    [InlineData("[{}]", "a member has no name (fields found: none)")]
+    [InlineData("""[{ "name": "pg01", "wieght": 3 }]""", "pg01 has an unknown field 'wieght'; valid fields are name, role")]
+    [InlineData("""[{ "name": "pg01", "role": "leader" }]""", "role of pg01 is 'leader'; valid values are Primary, Spare, StandBy, Voter")]
     [InlineData("""[{ "name": "pg01", "role": 7 }]""", "role of pg01 is '7'")]
-    [InlineData("""[{ "name": "pg01", "weight": 1.5 }]""", "weight of pg01 is '1.5', and should be a whole number")]
-    [InlineData("""[{ "name": "pg01", "online": "maybe" }]""", "is_online of pg01 is 'maybe', and should be true or false")]
-    [InlineData("""[{ "name": "pg01", "state": "Fine" }]""", "state of pg01 is 'Fine'; known are Unknown, Running")]
+    [InlineData("""[{ "name": "pg01", "weight": 1.5 }]""", "weight of pg01 must be an integer, not '1.5'")]
+    [InlineData("""[{ "name": "pg01", "online": "maybe" }]""", "is_online of pg01 must be true or false, not 'maybe'")]
+    [InlineData("""[{ "name": "pg01", "state": "Fine" }]""", "state of pg01 is 'Fine'; valid values are Unknown, Running")]
     public void What_is_no_member_is_refused_and_the_place_named(string json, string what)
     {
         var refusal = Assert.Throws<PgClusterException>(() => RoleMemberReader.Read(json));

@@ -67,7 +67,7 @@ public sealed class RolePlannerTests
 
         Assert.Equal(">2 1V-P", Shown(plan));
         Assert.True(plan.Changes[^1].Degrades);
-        Assert.Equal(["1 leaves, and nobody can take its place"], plan.Warnings);
+        Assert.Equal(["1 is drained, and no node can replace it"], plan.Warnings);
     }
 
     [Fact]
@@ -76,46 +76,57 @@ public sealed class RolePlannerTests
         var members = Roster.Parse("1V 2V 3V-off");
 
         Assert.Equal(
-            ["only 2 of 3 requested voters: nobody else can be one", "3 is offline and stays a voter: nobody can take its place"],
+            [
+                "the cluster has only 2 of 3 requested synchronous candidates, and no other node is eligible",
+                "3 is offline but stays a synchronous candidate, because no node can replace it"
+            ],
             RolePlanner.Balance(members, Request).Warnings);
         var relaxed = RolePlanner.Balance(members, Request with { Mode = RoleMode.Relaxed });
         Assert.True(Assert.Single(relaxed.Changes).Degrades);
         Assert.Equal(
             [
-                "3 is offline and nobody can take its place: dropped, so that commits go on with 2 of 3 voters",
-                "only 2 of 3 requested voters: nobody else can be one"
+                "3 is offline and no node can replace it, so commits continue with 2 of 3 synchronous candidates",
+                "the cluster has only 2 of 3 requested synchronous candidates, and no other node is eligible"
             ],
             relaxed.Warnings);
         Assert.Equal(
-            ["2 members are too few for 3 voters: ask for 2 voters and each is one"],
+            ["a cluster of 2 nodes is too small for 3 synchronous candidates (request 2 to use every node)"],
             RolePlanner.Balance(Roster.Parse("1V 2P"), Request).Warnings);
         Assert.Empty(RolePlanner.Balance(Roster.Parse("1V 2V 3V"), Request).Warnings);
     }
 
     [Theory]
-    [InlineData("1V 2V 3V-off 4S(0,15) 5S(0,5) 6S(0,10)", "6", "is a non-voting standby already; no voter: 5 has weight -5 and it has -10")]
     [InlineData(
-        "1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "4", "is a non-voting standby already; no voter: 6 is in another failure domain than 0")]
-    [InlineData("1V 2V 3P 4P", "4", "only 0 of 3 requested non-voting standbys")]
+        "1V 2V 3V-off 4S(0,15) 5S(0,5) 6S(0,10)", "6",
+        "stays a StandBy; not a synchronous candidate, because 5 has weight -5 and this node has -10")]
+    [InlineData(
+        "1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "4",
+        "stays a StandBy; not a synchronous candidate, because 6 is outside failure domain 0")]
+    [InlineData("1V 2V 3P 4P", "4", "the cluster has only 0 of 3 requested StandBy nodes")]
     [InlineData(
         "1V 2V 3V 4S 5S 6S 7P", "7",
-        "no voter: the 3 voters that there are stay; no non-voting standby: the 3 non-voting standbys that there are stay")]
-    [InlineData("1V 2V 3V 4S 5S 6P 7P", "7", "no voter: the 3 voters that there are stay; no non-voting standby: 6 goes before it by name")]
+        "not a synchronous candidate, because the cluster already has 3; not a StandBy, because the cluster already has 3")]
+    [InlineData(
+        "1V 2V 3V 4S 5S 6P 7P", "7",
+        "not a synchronous candidate, because the cluster already has 3; not a StandBy, because 6 comes first by name")]
     [InlineData(
         "1V 2P", "2",
-        "no voter: 2 members are too few for 3 voters: ask for 2 voters and each is one; no non-voting standby: its primary is alone")]
-    [InlineData("1V 2V 3S-never", "3", "is a non-voting standby already; no voter: is marked no_failover")]
+        "not a synchronous candidate, because a cluster of 2 nodes is too small for 3 synchronous candidates (request 2 to use every "
+            + "node); not a StandBy, because the cluster is too small")]
+    [InlineData("1V 2V 3S-never", "3", "stays a StandBy; not a synchronous candidate, because no_failover is set")]
     [InlineData("1V 2V 3P-away", "3", "is suspended by ann@db: a new disk")]
     [InlineData("1V 2V 3P-off", "3", "is offline")]
-    [InlineData("1V 2V 3S-off", "3", "is offline, and stays a non-voting standby because nobody can take its place")]
-    [InlineData("1V 2V 3V-off", "3", "is offline, and stays a voter because nobody can take its place")]
-    [InlineData("1V 2V 3V-off", "2", "is a voter already")]
+    [InlineData("1V 2V 3S-off", "3", "is offline but stays a StandBy, because no node can replace it")]
+    [InlineData("1V 2V 3V-off", "3", "is offline but stays a synchronous candidate, because no node can replace it")]
+    [InlineData("1V 2V 3V-off", "2", "is already a synchronous candidate")]
     [InlineData("1V 2V 3V-off", "1", "is the primary")]
-    [InlineData("1V 2V 3V-never 4S", "3", "3 is marked no_failover, so that no commit may wait for it")]
-    [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "6", "failure domain 1 has no voter, and another has two")]
+    [InlineData("1V 2V 3V-never 4S", "3", "3 cannot be a synchronous candidate, because it is marked no_failover")]
+    [InlineData(
+        "1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "6", "failure domain 1 has no synchronous candidate, while another has several")]
     [InlineData(
         "1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2",
-        "there are 4 voters and 3 are asked for; 3 of them are in failure domain 0; only 2 of 3 requested non-voting standbys")]
+        "the cluster has 4 synchronous candidates but needs only 3; 3 of them are in failure domain 0; "
+            + "the cluster has only 2 of 3 requested StandBy nodes")]
     public void Every_member_has_its_reason(string state, string node, string why) =>
         Assert.Equal(why, RolePlanner.Balance(Roster.Parse(state), Request).Members.Single(m => m.Node == node).Why);
 
@@ -130,14 +141,14 @@ public sealed class RolePlannerTests
 
         Assert.Equal("2P-V 3P-V", Shown(plan));
         Assert.False(plan.IsComplete);
-        Assert.Equal(["more than 2 changes are needed; the rest is for the next plan"], plan.Warnings);
+        Assert.Equal(["more than 2 changes are needed; the next plan has the rest"], plan.Warnings);
         Assert.True(RolePlanner.Balance(Roster.Parse("1V 2P 3P"), Request with { MaxSteps = 2 }).IsComplete);
     }
 
     [Theory]
     [InlineData("2V 3V", Reason.NoPrimary, "no member is the primary")]
     [InlineData("1V-off 2V 3V", Reason.NoPrimary, "the primary 1 is offline")]
-    [InlineData("1V 1V 2V", Reason.InvalidArgument, "1 is there twice")]
+    [InlineData("1V 1V 2V", Reason.InvalidArgument, "1 is listed twice")]
     public void Members_that_make_no_cluster_are_refused(string state, Reason reason, string what)
     {
         var refusal = Assert.Throws<PgClusterException>(() => RolePlanner.Balance(Roster.Parse(state), Request));

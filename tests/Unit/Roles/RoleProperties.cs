@@ -131,7 +131,7 @@ public sealed class RoleProperties
             after, m => m is { Role: MemberRole.Voter, IsPrimary: false } and ({ NoFailover: true } or { Suspended: not null }));
         Assert.True(request.Mode == RoleMode.Strict || after.All(m => m.Role != MemberRole.Voter || m.IsOnline));
         Assert.Equal(
-            voters < request.Voters, plan.Warnings.Any(w => w.Contains("requested voters: nobody else", StringComparison.Ordinal)));
+            voters < request.Voters, plan.Warnings.Any(w => w.Contains("no other node is eligible", StringComparison.Ordinal)));
     });
 
     [Fact]

@@ -29,7 +29,8 @@ public sealed class DataLossBoundTests
     [InlineData(SynchronousMode.Manual, FailoverMode.Automatic, null, "up to 2MiB")]
     [InlineData(SynchronousMode.Performance, FailoverMode.Automatic, 1024L, "up to 1KiB")]
     [InlineData(SynchronousMode.Performance, FailoverMode.Manual, 1024L, "unbounded")]
-    [InlineData(SynchronousMode.Availability, FailoverMode.Automatic, null, "none by automatic failover, but commits are on pg01 only")]
+    [InlineData(
+        SynchronousMode.Availability, FailoverMode.Automatic, null, "none in an automatic failover, but commits exist only on pg01")]
     internal void Without_synchronous_standbys_the_configuration_sets_the_bound(
         SynchronousMode mode, FailoverMode failover, long? maxDataLoss, string begins)
     {

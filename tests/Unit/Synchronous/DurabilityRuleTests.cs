@@ -43,7 +43,7 @@ public sealed class DurabilityRuleTests
         Assert.Equal(["pg01", "pg02"], zone.LostNodes);
         Assert.Equal(["pg03"], zone.Votes);
         Assert.StartsWith(
-            "a commit that pg02 acknowledged and nobody else has: no node may take over (pg03 cannot be known", zone.Evidence,
+            "after a commit that only pg02 acknowledged, no node can be promoted (pg03 may lack acknowledged commits", zone.Evidence,
             StringComparison.Ordinal);
         Assert.Contains("outside a", zone.Advice, StringComparison.Ordinal);
     }

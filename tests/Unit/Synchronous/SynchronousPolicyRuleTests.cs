@@ -87,7 +87,7 @@ public sealed class SynchronousPolicyRuleTests
         var situation = Situation(
             "availability 1 any", "pg02+ pg03+ pg04?+", Wide, SynchronousList.Parse(Wide).Of("pg01", 1)) with { Places = 2 };
 
-        Assert.Contains("pg04 is no voter", SynchronousPolicyRule.Next(situation).Why, StringComparison.Ordinal);
+        Assert.Contains("pg04 is not a synchronous candidate", SynchronousPolicyRule.Next(situation).Why, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -122,7 +122,7 @@ public sealed class SynchronousPolicyRuleTests
         step = SynchronousPolicyRule.Next(lost);
         Assert.Null(step.Record);
         Assert.Equal("FIRST 1 (pg03)", Plain(step.Enforce!));
-        Assert.Contains("pg02 has been away", step.Why, StringComparison.Ordinal);
+        Assert.Contains("pg02 has been unavailable", step.Why, StringComparison.Ordinal);
 
         // Not before it is certain that the old one is not enforced any more, and not before the new standby has what was acknowledged
         // under it.

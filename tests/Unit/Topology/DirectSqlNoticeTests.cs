@@ -12,7 +12,7 @@ public sealed class DirectSqlNoticeTests
     {
         Assert.Null(Take("pg01", ServerAnswer.Refused));
         Assert.Null(Take("pg01", ServerAnswer.Refused));
-        Assert.Contains("pg01 does not let this caller in", Take("pg01", ServerAnswer.Refused), StringComparison.Ordinal);
+        Assert.Contains("pg01, because its PostgreSQL refuses the login", Take("pg01", ServerAnswer.Refused), StringComparison.Ordinal);
         Assert.Null(Take("pg01", ServerAnswer.Refused));
         for (var look = 0; look < 5; look++)
         {
@@ -40,7 +40,7 @@ public sealed class DirectSqlNoticeTests
 
         Assert.Null(Take("pg02", ServerAnswer.Silent));
         Assert.Null(Take("pg02", ServerAnswer.Silent));
-        Assert.Contains("no server answers SQL from here", Take("pg02", ServerAnswer.Silent), StringComparison.Ordinal);
+        Assert.Contains("no PostgreSQL server is reachable", Take("pg02", ServerAnswer.Silent), StringComparison.Ordinal);
         Assert.Null(Take("pg01", ServerAnswer.Silent));
     }
 

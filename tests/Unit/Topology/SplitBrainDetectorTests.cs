@@ -74,7 +74,7 @@ public sealed class SplitBrainDetectorTests
         Begin();
         var over = Standby("pg01", 3.0);
         Assert.True(over!.Over);
-        Assert.Equal("pg01 is a standby", over.Evidence);
+        Assert.Equal("pg01 is now a standby", over.Evidence);
         Assert.Equal(["pg01", "pg02"], over.Writers.Select(w => w.Node));
 
         Assert.Null(Writes("pg01", 4.0, 1));
@@ -83,7 +83,7 @@ public sealed class SplitBrainDetectorTests
         Assert.Null(Silent("pg02", 5.1));
         over = Silent("pg02", 6.1);
         Assert.True(over!.Over);
-        Assert.Equal("pg02 does not answer any more: nothing", over.Evidence);
+        Assert.Equal("pg02 no longer responds: nothing", over.Evidence);
         Assert.Null(Silent("pg02", 7.1));
     }
 
