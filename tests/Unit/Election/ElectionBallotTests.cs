@@ -24,7 +24,7 @@ public sealed class ElectionBallotTests
 
         Assert.Equal("pg03", verdict.Winner);
         Assert.True(verdict.Vouched);
-        Assert.Contains("its guard does not start", verdict.Candidates.Single(c => c.Node == "pg02").Reasons);
+        Assert.Contains("cannot become the leader: the watchdog did not start", verdict.Candidates.Single(c => c.Node == "pg02").Reasons);
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class ElectionBallotTests
             name, new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, Timeline = 1, Lsn = new Lsn(9) }, "1",
             DateTimeOffset.UnixEpoch)
         {
-            CannotLead = name == "pg02" ? "its guard does not start" : null,
+            CannotLead = name == "pg02" ? "the watchdog did not start" : null,
         };
 
     private void Put(string key, string value) =>

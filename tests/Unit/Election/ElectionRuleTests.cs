@@ -66,10 +66,10 @@ public sealed class ElectionRuleTests
         Assert.All(verdict.Candidates, c => Assert.False(c.Eligible));
         string Why(string node) => string.Join(", ", verdict.Candidates.Single(c => c.Node == node).Reasons);
         Assert.Equal("is marked no_failover", Why("pg02"));
-        Assert.Equal("its replay is paused", Why("pg03"));
-        Assert.Equal("the observers agree that it is not healthy", Why("pg04"));
+        Assert.Equal("has WAL replay paused", Why("pg03"));
+        Assert.Equal("is unhealthy according to the health observers", Why("pg04"));
         Assert.Equal("silence", Why("pg05"));
-        Assert.Equal("recovery_min_apply_delay is 60000 ms", Why("pg06"));
+        Assert.Equal("has recovery_min_apply_delay set to 60000 ms", Why("pg06"));
         Assert.Equal("it is gone", Why("pg01"));
     }
 

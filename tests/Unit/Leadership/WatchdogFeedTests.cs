@@ -100,7 +100,7 @@ public sealed class WatchdogFeedTests : IDisposable
 
     [Theory]
     [InlineData("/nowhere/watchdog", "watchdog")]
-    [InlineData("/dev/null", "no watchdog")]
+    [InlineData("/dev/null", "could not set the timeout")]
     public void What_is_no_watchdog_is_refused(string path, string said)
     {
         var error = Assert.ThrowsAny<IOException>(() => new LinuxWatchdog().Open(path, TimeSpan.FromSeconds(2)));

@@ -111,7 +111,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
 
         var refused = await Assert.ThrowsAsync<PgClusterException>(() => repair.WaitAsync(TimeSpan.FromSeconds(20), Token));
         Assert.Equal(Reason.PlanStale, refused.Reason);
-        Assert.Contains("pg03 leads", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("pg03 is now the leader", refused.Message, StringComparison.Ordinal);
         await end.CancelAsync();
         await run;
     }
@@ -176,7 +176,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         await UntilAsync(() => Calls(nameof(IPostgresServer.ProbeAsync)) > looked + 10);
         Assert.Equal(1, Calls(nameof(IStandbySource.CloneAsync)));
         Assert.EndsWith(
-            "tried last: 'pg_basebackup' failed: the disk is full",
+            "last error: 'pg_basebackup' failed: the disk is full",
             _agent.Describe(new PostgresStatus { State = NodeState.Crashed }).Postgres.Evidence, StringComparison.Ordinal);
         await end.CancelAsync();
         await run;
@@ -192,7 +192,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
-        await UntilAsync(() => Evidence().EndsWith("tried last: it ended: a library is missing", StringComparison.Ordinal));
+        await UntilAsync(() => Evidence().EndsWith("last error: it ended: a library is missing", StringComparison.Ordinal));
         Is(NodeRole.Standby, NodeState.Running);
         await UntilAsync(() => Evidence().Length == 0);
         await end.CancelAsync();

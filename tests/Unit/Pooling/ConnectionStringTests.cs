@@ -82,7 +82,7 @@ public sealed class ConnectionStringTests
         var advice = Advise(ClientDriver.Jdbc, Pooler("a", tls: "disable"), Pooler("b") with { Databases = ["crm"] });
 
         Assert.DoesNotContain("sslmode", advice.ConnectionString, StringComparison.Ordinal);
-        Assert.Equal(["Pooler b does not list database shop", "Pooler a does not offer TLS"], advice.Warnings.Select(w => w.Split(';')[0]));
+        Assert.Equal(["Pooler b does not list database shop", "Pooler a does not offer TLS"], advice.Warnings.Select(w => w.Split('.')[0]));
     }
 
     private static ConnectionAdvice Advise(ClientDriver driver, params PoolerInfo[] poolers) =>

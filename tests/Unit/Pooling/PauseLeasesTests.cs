@@ -36,7 +36,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         await _keeper.ResumeAsync("a", Token);
 
         var pause = new PoolerPause { Id = "a", Holder = "me", Since = began };
-        Assert.Equal([pause, pause with { Until = began + Seconds(3), EndedBy = "asked for" }], told);
+        Assert.Equal([pause, pause with { Until = began + Seconds(3), EndedBy = "a resume was requested" }], told);
         Assert.Equal(told[^1], _keeper.Status.Last);
     }
 
@@ -98,7 +98,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
             Assert.Equal("resume", await console.NextCallAsync());
             Assert.Equal("resumed", await console.NextCallAsync());
             await next.ResumeAsync("a", Token);
-            Assert.Equal((kept.Last!.Since, "its expiry was over"), (next.Status.Last!.Since, next.Status.Last.EndedBy));
+            Assert.Equal((kept.Last!.Since, "the pause expired"), (next.Status.Last!.Since, next.Status.Last.EndedBy));
         }
 
         await _keeper.DisposeAsync();
@@ -297,7 +297,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
 
         var error = await Assert.ThrowsAsync<PgClusterException>(() => pausing);
         Assert.Equal(Reason.Cancelled, error.Reason);
-        Assert.Contains("expiry", error.Message, StringComparison.Ordinal);
+        Assert.Contains("expired", error.Message, StringComparison.Ordinal);
         Assert.False(_console.Paused);
     }
 

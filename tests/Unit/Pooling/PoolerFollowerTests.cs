@@ -199,14 +199,14 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
 
         Assert.Equal(5, _follower.State.SeenRevision);
         Assert.Equal(0, _follower.State.Revision);
-        Assert.Contains("no primary", _follower.State.LastError!, StringComparison.Ordinal);
+        Assert.Contains("no valid primary address", _follower.State.LastError!, StringComparison.Ordinal);
         Assert.Equal(0, _config.Attempts);
     }
 
     [Theory]
     [InlineData("orders", null, null)]
     [InlineData("orders", "no template", "no template")]
-    [InlineData("invoices", null, "it serves app too, which would be led away together with invoices")]
+    [InlineData("invoices", null, "the pooler also serves app, which would be repointed together with invoices")]
     public async Task Announced_redirect_is_tried_on_paper_and_not_followed(string source, string? objection, string? expected)
     {
         var redirect = new Redirect(Guid.NewGuid(), RedirectState.Pending, "db.new", 5433, source, source);

@@ -107,7 +107,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
         _console.Sight = sight => sight with { IsPaused = true };
         var paused = await _probe.ProbeAsync(Token);
         Assert.Equal(PoolerState.Paused, paused.State);
-        Assert.Contains("somebody", paused.Evidence, StringComparison.Ordinal);
+        Assert.Contains("PAUSE command", paused.Evidence, StringComparison.Ordinal);
 
         _console.Sight = sight => sight with { IsEnding = true };
         var ending = await _probe.ProbeAsync(Token);
@@ -118,7 +118,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
 
         _console.Sight = sight => sight with { Replicating = ["a"] };
         var replicating = await _probe.ProbeAsync(Token);
-        Assert.Contains("replicates from a", replicating.Obstacle, StringComparison.Ordinal);
+        Assert.Contains("replication client is connected to a ", replicating.Obstacle, StringComparison.Ordinal);
         Assert.Equal(PoolerState.Active, replicating.State);
     }
 

@@ -51,7 +51,7 @@ public sealed class PoolerRestartRuleTests
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound with { IsPaused = true }, mayDrop: true), "Resume-PgPooler app");
         AssertRefused(
             PoolerRestartRule.ObjectionOf("app", Sound with { Databases = [Database("one") with { Disabled = true }] }, mayDrop: true),
-            "enable");
+            "ENABLE");
     }
 
     [Theory]
@@ -67,7 +67,7 @@ public sealed class PoolerRestartRuleTests
     public void Rolling_needs_a_version_that_waits_and_another_process_on_the_port()
     {
         Assert.Null(PoolerRestartRule.ObjectionToRolling("app", "1.23.0", sharesPort: true));
-        AssertRefused(PoolerRestartRule.ObjectionToRolling("app", "1.22.1", sharesPort: true), "by its service");
+        AssertRefused(PoolerRestartRule.ObjectionToRolling("app", "1.22.1", sharesPort: true), "1.22.1 has no rolling restart");
         AssertRefused(PoolerRestartRule.ObjectionToRolling("app", "1.26.1", sharesPort: false), "so_reuseport");
     }
 
@@ -79,7 +79,7 @@ public sealed class PoolerRestartRuleTests
         var look = Sound with { Settings = new Dictionary<string, string>(Sound.Settings) { ["track_extra_parameters"] = tracked } };
 
         Assert.Equal(refused, PoolerRestartRule.ObjectionOf("app", look, mayDrop: false)?.Message
-            .Contains("set of search_path", StringComparison.Ordinal) == true);
+            .Contains("values of search_path", StringComparison.Ordinal) == true);
         Assert.Null(PoolerRestartRule.ObjectionOf("app", look, mayDrop: true));
     }
 

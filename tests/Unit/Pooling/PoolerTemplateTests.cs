@@ -42,7 +42,7 @@ public sealed class PoolerTemplateTests : IDisposable
 
         await File.AppendAllTextAsync(isIncluded ? included : Template, "no setting\n", Token);
 
-        Assert.Contains("neither a setting", await template.MistakeAsync(primaries, null, Token), StringComparison.Ordinal);
+        Assert.Contains("syntax error", await template.MistakeAsync(primaries, null, Token), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -51,8 +51,8 @@ public sealed class PoolerTemplateTests : IDisposable
         await RenderAsync("a = host={{.Host}}" + Tail, new PrimaryAddress("fe80::1%eth0", 5432)));
 
     [Theory]
-    [InlineData("a = {{.Hots}}", "line 2: {{.Hots}}")]
-    [InlineData("a = {{Host}}", "line 2: {{Host}}")]
+    [InlineData("a = {{.Hots}}", "line 2: unknown variable {{.Hots}}")]
+    [InlineData("a = {{Host}}", "line 2: unknown variable {{Host}}")]
     [InlineData("a = {{.Host", "line 2: {{ is not closed")]
     [InlineData("a = {{.Host\n}}", "line 2: {{ is not closed")]
     public async Task Mistake_is_named_with_its_line(string text, string expected)
@@ -122,12 +122,12 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("host={{.Host}} dbname={{.Database}}", "orders", "orders", null)]
     [InlineData("host={{.Host}} dbname=orders", "orders", "orders", null)]
     [InlineData("host={{.Host}} dbname=orders", "postgres", "orders", null)]
-    [InlineData("host={{.Host}} dbname=orders", "postgres", "orders2", "has no {{.Database}} that would lead from orders to orders2")]
+    [InlineData("host={{.Host}} dbname=orders", "postgres", "orders2", "cannot be repointed from database orders to orders2")]
     [InlineData("host={{.Host}} dbname={{.Database}}", "postgres", "orders2", "is postgres, not orders")]
     [InlineData("host={{.Host}} dbname={{.Database}}", "orders", "a b", null)]
-    [InlineData("host={{.Host}} dbname={{.Database}}", "orders", "a\nb", "character that means something")]
-    [InlineData("host={{.Host}} dbname='{{.Database}}'", "orders", "a b", "character that means something")]
-    [InlineData("host={{.Host}} dbname={{.Database}}_1", "orders", "a b", "character that means something")]
+    [InlineData("host={{.Host}} dbname={{.Database}}", "orders", "a\nb", "special meaning")]
+    [InlineData("host={{.Host}} dbname='{{.Database}}'", "orders", "a b", "special meaning")]
+    [InlineData("host={{.Host}} dbname={{.Database}}_1", "orders", "a b", "special meaning")]
     [InlineData("host={{.Hots}}", "orders", "orders", "line 1")]
     public async Task Redirect_that_the_template_cannot_follow_is_objected_to(
         string entry, string configured, string database, string? expected)
@@ -215,21 +215,21 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("app = host={{.Host}} port=6000", "", null)]
     [InlineData(
         "%include DIR/included.ini\n[pgbouncer]\npool_mode = transaction", "app = host={{.Host}} port={{.Port}}",
-        "included.ini, line 1: variables are filled in in the template alone")]
+        "included.ini, line 1: variables are not substituted")]
     [InlineData(
         "%include DIR/included.ini", "\nreports = host=db.reports port=6000",
-        "included.ini, line 2: database reports would lead to db.reports, port 6000")]
-    [InlineData("%include DIR/none.ini", "", "line 2: DIR/none.ini, which it includes, is not there")]
-    [InlineData("%include DIR/included.ini", "%include DIR/included.ini", "include each other")]
+        "included.ini, line 2: database reports would point to db.reports, port 6000")]
+    [InlineData("%include DIR/none.ini", "", "line 2: the included file DIR/none.ini does not exist")]
+    [InlineData("%include DIR/included.ini", "%include DIR/included.ini", "nested too deeply")]
     [InlineData("%include elsewhere.ini\napp = host={{.Host}} port={{.Port}}", "", null)]
-    [InlineData("app = host={{.Host}}\tport={{.Port}}", "", "line 2: there is a TAB in host of database app")]
-    [InlineData("app = host={{.Host}} port={{.Prot}}", "", "line 2: {{.Prot}} is none of")]
-    [InlineData("app = host={{.Host}} prot={{.Port}}", "", "line 2: PgBouncer does not know prot of database app")]
-    [InlineData("app = host={{.Host}} port={{.Port}} connect_query='SELECT", "", "line 2: what database app has is no list")]
-    [InlineData("app = port={{.Port}}", "", "would lead to a Unix socket, port 6000")]
-    [InlineData("app = host={{.Host}}", "", "would lead to db.prod, port 5432")]
-    [InlineData("app host={{.Host}} port={{.Port}}", "", "line 2: neither a setting nor")]
-    [InlineData("[pgbouncer]\npol_mode = session", "", "line 3: PgBouncer 1.18.0 does not know pol_mode")]
+    [InlineData("app = host={{.Host}}\tport={{.Port}}", "", "line 2: host of database app contains a TAB")]
+    [InlineData("app = host={{.Host}} port={{.Prot}}", "", "line 2: unknown variable {{.Prot}}")]
+    [InlineData("app = host={{.Host}} prot={{.Port}}", "", "line 2: database app has the unknown parameter prot")]
+    [InlineData("app = host={{.Host}} port={{.Port}} connect_query='SELECT", "", "line 2: the connection string of database app")]
+    [InlineData("app = port={{.Port}}", "", "would point to a Unix socket, port 6000")]
+    [InlineData("app = host={{.Host}}", "", "would point to db.prod, port 5432")]
+    [InlineData("app host={{.Host}} port={{.Port}}", "", "line 2: syntax error")]
+    [InlineData("[pgbouncer]\npol_mode = session", "", "line 3: PgBouncer 1.18.0 has no setting pol_mode")]
     [InlineData("[database]\napp = host={{.Host}} port={{.Port}}", "", "line 3: PgBouncer has no section [database]")]
     public async Task What_keeps_a_pooler_from_the_next_primary_is_found_before_there_is_one(
         string databases, string included, string? expected)

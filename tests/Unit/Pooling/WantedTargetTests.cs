@@ -21,10 +21,10 @@ public sealed class WantedTargetTests
         { "10.0.0.1", Active.ToJson(), new(9, Other) },
         { null, Active.ToJson(), new(9, Other) },
         { "no host", Active.ToJson(), new(9, Other) },
-        { null, null, new(9, null, null, "revision 5 publishes no primary: absent") },
-        { "no host", Pending.ToJson(), new(9, null, Pending, "revision 5 publishes no primary: 'no host'") },
-        { "10.0.0.1", "{", new(9, null, null, "revision 9 has a redirect that cannot be read") },
-        { "10.0.0.1", "", new(9, null, null, "revision 9 has a redirect that cannot be read") },
+        { null, null, new(9, null, null, "etcd has no valid primary address at revision 5: the key is absent") },
+        { "no host", Pending.ToJson(), new(9, null, Pending, "etcd has no valid primary address at revision 5: the key is 'no host'") },
+        { "10.0.0.1", "{", new(9, null, null, "the redirect in etcd cannot be parsed (revision 9)") },
+        { "10.0.0.1", "", new(9, null, null, "the redirect in etcd cannot be parsed (revision 9)") },
     };
 
     [Theory]
