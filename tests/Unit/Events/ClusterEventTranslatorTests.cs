@@ -131,7 +131,7 @@ public sealed class ClusterEventTranslatorTests
         var began = Assert.Single(Put(2, 0, StoreKeys.Suspended, Suspension));
         Assert.Equal((ClusterEventKind.SuspensionBegan, "me@here", "disks"), (began.Kind, began.Actor, began.Why));
         Assert.StartsWith(
-            "changed: ",
+            "maintenance mode changed: ",
             Assert.Single(Put(3, 1, StoreKeys.Suspended, Suspension.Replace("disks", "fans", StringComparison.Ordinal))).Evidence,
             StringComparison.Ordinal);
         var ended = Assert.Single(Delete(4, after, StoreKeys.Suspended));
@@ -240,7 +240,7 @@ public sealed class ClusterEventTranslatorTests
     public void It_begins_with_who_waits_and_goes_on_from_there()
     {
         Assert.Contains(
-            "paused: app", _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(Pause("a", 1)))), At(0)).Evidence,
+            "paused poolers: app", _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(Pause("a", 1)))), At(0)).Evidence,
             StringComparison.Ordinal);
         Assert.Empty(Delete(2, 1, StoreKeys.Poolers + "app"));
         Assert.Equal([ClusterEventKind.PoolerResumed], Put(3, 2, StoreKeys.Poolers + "app", Pooler(Pause("a", 1, 2))).Select(e => e.Kind));

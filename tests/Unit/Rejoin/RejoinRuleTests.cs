@@ -142,7 +142,7 @@ public sealed class RejoinRuleTests
             new RejoinSituation(Node with { WalEnd = Lsn.Parse("0/501") }, Upstream with { FullPageWrites = false }), All);
 
         Assert.Equal(RejoinMethod.Clone, plan.Method);
-        Assert.Contains($"full_page_writes on {Upstream.Name}", plan.Why, StringComparison.Ordinal);
+        Assert.Contains($"full_page_writes, which is off on {Upstream.Name}", plan.Why, StringComparison.Ordinal);
     }
 
     [Theory]

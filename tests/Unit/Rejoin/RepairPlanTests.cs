@@ -44,7 +44,7 @@ public sealed class RepairPlanTests
             },
             {
                 "no quorum", v => (v with { Store = v.Store with { HasQuorum = false } }).Down("pg03"), "pg03", RepairMethod.Auto,
-                Reason.NoQuorum, "linearizable"
+                Reason.NoQuorum, "StoreQuorum"
             },
         };
 

@@ -66,7 +66,7 @@ internal static class NotificationTitle
         OperationKinds.Failover => "Failover",
         OperationKinds.Restart => $"Restart of {e.Node}",
         OperationKinds.Repair => $"Repair of {e.Node}",
-        OperationKinds.Role => $"Role change of {e.Node}",
+        OperationKinds.Role => $"Replication role change of {e.Node}",
         OperationKinds.Handover => $"Draining node {e.Node}",
         OperationKinds.Upgrade => "Upgrade of the daemons",
         OperationKinds.Suspend => "Suspending automatic failover",
