@@ -157,7 +157,7 @@ public sealed class CoordinationTests : IAsyncDisposable
         var error = await Assert.ThrowsAsync<HandoffException>(() => part.ReadyAsync(TestContext.Current.CancellationToken));
 
         Assert.Equal(HandoffError.InvalidState, error.Error);
-        Assert.Equal("'a' cannot become ready: it is Owner.", error.Message);
+        Assert.Equal("process 'a' cannot become ready: its state is Owner", error.Message);
         Assert.Equal(HandoffState.Owner, part.State);
     }
 

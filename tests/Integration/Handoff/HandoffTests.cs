@@ -116,7 +116,8 @@ public sealed class HandoffTests : IAsyncDisposable
         b.Tell("continue");
 
         Assert.Equal("Stopped", await b.SaysAsync("complete"));
-        Assert.Equal("OwnerLost 'a' was stopped, or 'b' was not ready within 0.03 s.", await b.AskAsync("ready", "failed"));
+        Assert.Equal(
+            "OwnerLost process 'a' was stopped, or process 'b' was not ready within 0.03 s", await b.AskAsync("ready", "failed"));
         Assert.Equal(3, await b.ExitAsync());
         Assert.Equal("a", _folder.Owner);
     }

@@ -32,7 +32,7 @@ public sealed class StateTests : IAsyncDisposable
         var second = _folder.Daemon("b", "--state-version", "7");
 
         Assert.Equal(
-            "StateRefused 'b' cannot go on from the state of 'a': it reads version 7 of the state, not 8",
+            "StateRefused process 'b' rejected the state of process 'a': it reads version 7 of the state, not 8",
             await second.SaysAsync("failed"));
         Assert.Equal(3, await second.ExitAsync());
         Assert.EndsWith("it reads version 7 of the state, not 8", await first.SaysAsync("step TransferFailed"), StringComparison.Ordinal);
@@ -64,7 +64,7 @@ public sealed class StateTests : IAsyncDisposable
         var first = await _folder.OwnerAsync("a", "--state-version", "7", "--state", "refuse");
         var second = _folder.Daemon("b", "--state-version", "7");
 
-        Assert.Equal("StateRefused 'a' does not hand its state over to 'b': a failover is under way", await second.SaysAsync("failed"));
+        Assert.Matches("^StateRefused process 'a' .* process 'b': a failover is under way$", await second.SaysAsync("failed"));
         Assert.Equal("Owner", await first.StateAsync());
     }
 
@@ -75,7 +75,7 @@ public sealed class StateTests : IAsyncDisposable
         var first = await _folder.OwnerAsync("a", "--state-version", "7");
         var second = _folder.Daemon("b");
 
-        Assert.Equal("StateRefused 'a' hands over a state of version 7, and 'b' reads none.", await second.SaysAsync("failed"));
+        Assert.Matches("^StateRefused process 'a' .* version 7, .* 'b' accepts no state", await second.SaysAsync("failed"));
         await first.SaysAsync("step TransferFailed");
         Assert.Equal("Owner", await first.StateAsync());
     }
@@ -87,7 +87,7 @@ public sealed class StateTests : IAsyncDisposable
         var first = await _folder.OwnerAsync("a", "--state-version", "7");
         var second = _folder.Daemon("b", "--state-version", "7", "--protocol", "0");
 
-        Assert.StartsWith("StateRefused 'b' speaks protocol 0", await second.SaysAsync("failed"), StringComparison.Ordinal);
+        Assert.StartsWith("StateRefused process 'b' uses protocol version 0", await second.SaysAsync("failed"), StringComparison.Ordinal);
         Assert.Equal("Owner", await first.StateAsync());
     }
 

@@ -209,7 +209,7 @@ public sealed class ArrivalTests(PublishingServers servers)
         var report = await move.RunAsync(before: "flip", meanwhile: () => move.OnSourceAsync("SELECT lo_put(9002, 0, 'late')"));
 
         Assert.Equal((OperationOutcome.NeedsOperator, move.TargetAddress), (report.Outcome, report.NewPrimary));
-        Assert.Contains("were not carried: 9002 --", report.Error, StringComparison.Ordinal);
+        Assert.Contains("were not copied: 9002 --", report.Error, StringComparison.Ordinal);
     }
 
     [Fact]

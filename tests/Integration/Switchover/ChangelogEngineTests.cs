@@ -160,7 +160,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
         var written = await TwoDatabases.ScalarAsync<string>(two.Target, "SELECT xmin::text || ctid::text FROM item WHERE id = 20000");
         await TwoDatabases.ExecuteAsync(two.Source, "UPDATE item SET v = 'later' WHERE id = 1; DELETE FROM other WHERE id = 1");
         await using var second = Engine(two, run);
-        Assert.Contains("0 of them from now on", await second.TrackAsync(Token), StringComparison.Ordinal);
+        Assert.Contains("created triggers on 0 of them", await second.TrackAsync(Token), StringComparison.Ordinal);
         await second.CopyAsync(_nobody, Token);
         Assert.Equal(
             written, await TwoDatabases.ScalarAsync<string>(two.Target, "SELECT xmin::text || ctid::text FROM item WHERE id = 20000"));

@@ -67,7 +67,7 @@ public sealed class LogicalEngineTests
         var error = await Assert.ThrowsAsync<PgClusterException>(() => engine.CatchUpAsync(Token));
 
         Assert.Equal(Reason.PostgresUnavailable, error.Reason);
-        Assert.Contains("fails again and again", error.Message, StringComparison.Ordinal);
+        Assert.Contains("worker keeps failing", error.Message, StringComparison.Ordinal);
         await TwoDatabases.ExecuteAsync(two.Target, "DELETE FROM other");
         await engine.CatchUpAsync(Token);
         await two.AssertEqualAsync();

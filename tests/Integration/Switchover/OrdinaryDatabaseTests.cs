@@ -113,7 +113,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         move.ConnectAs("shop");
         move.Options = move.Options with { Engine = SwitchoverEngine.Logical };
         var refusal = (await move.CheckAsync())["LogicalTarget"];
-        Assert.Matches("shop is no superuser.*use the changelog engine", refusal.Evidence + refusal.Remedy);
+        Assert.Matches("shop .*superuser.*-Engine Changelog", refusal.Evidence + refusal.Remedy);
         move.Options = move.Options with { Engine = SwitchoverEngine.Changelog };
 
         var report = await move.SucceedAsync();
@@ -248,7 +248,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         await servers.Target.ExecuteAsync(Role);
         var asked = move.Options with { CopyRoles = true };
         move.Options = asked with { TargetUri = SwitchoverServers.Uri(servers.Target, move.Name, "shop") };
-        Assert.Contains("cannot be made on the target", (await move.CheckAsync())["Roles"].Evidence, StringComparison.Ordinal);
+        Assert.Contains("could not create role", (await move.CheckAsync())["Roles"].Evidence, StringComparison.Ordinal);
         move.Options = asked;
         Assert.Equal(CheckStatus.Warning, (await move.CheckAsync())["Roles"].Status);
         Assert.Equal("true", await move.OfTargetAsync("to_regrole('tills') IS NULL"));
@@ -279,7 +279,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
 
         await Poll.UntilAsync(
             "the status says so",
-            async () => (await switchover.GetStatusAsync(token)).LastError.Contains("stands still", StringComparison.Ordinal));
+            async () => (await switchover.GetStatusAsync(token)).LastError.Contains("has stopped", StringComparison.Ordinal));
         Assert.Equal(CheckStatus.Warning, (await move.CheckAsync(rollback: true))["WayBackFlow"].Status);
         await move.OnSourceAsync("ALTER TABLE t DROP CONSTRAINT few");
         await move.SucceedAsync(rollback: true);

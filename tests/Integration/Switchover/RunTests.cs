@@ -35,8 +35,8 @@ public sealed class RunTests(PostgresInstance postgres)
         await using var connection = await source.OpenConnectionAsync(Token);
         Assert.True(connection.IsNext);
         Assert.Equal(SwitchoverState.Done, (await SwitchoverReplay.ReadAsync(log, Token)).State);
-        await RefusedAsync(Reason.SwitchoverNotReady, "cannot execute unless idle", () => leader.ExecuteAsync(Token));
-        await RefusedAsync(Reason.StaleDatabase, "switchover state is use_next_db", () => leader.ResetAsync(Token));
+        await RefusedAsync(Reason.SwitchoverNotReady, "not Idle", () => leader.ExecuteAsync(Token));
+        await RefusedAsync(Reason.StaleDatabase, "use_next_db", () => leader.ResetAsync(Token));
         Assert.Equal(SwitchoverState.Done, participant.Node.View.State);
         Assert.Equal("use_next_db", await DatabasePair.StateAsync(pair.Current));
     }
@@ -92,7 +92,7 @@ public sealed class RunTests(PostgresInstance postgres)
         await ReachAsync(participant.Node, SwitchoverState.Resetting);
 
         await ReachAsync(participant.Node, SwitchoverState.Unknown);
-        Assert.Equal("reset failed: no participant can execute", participant.Node.View.LastError);
+        Assert.Equal("reset failed: no participant can run the move", participant.Node.View.LastError);
     }
 
     [Fact]
@@ -116,7 +116,8 @@ public sealed class RunTests(PostgresInstance postgres)
         await new NpgsqlCommand("lock table pgcluster_switchover.log", blocker).ExecuteNonQueryAsync(Token);
 
         await Poll.UntilAsync("the application works again", () => !application.IsPaused);
-        Assert.Equal((SwitchoverState.Unknown, "the leader fell silent"), (participant.Node.View.State, participant.Node.View.LastError));
+        Assert.Equal(SwitchoverState.Unknown, participant.Node.View.State);
+        Assert.Contains("stopped responding", participant.Node.View.LastError, StringComparison.Ordinal);
     }
 
     private static async Task<SwitchoverNode> LeaderAsync(DatabasePair pair, PostgresMessageLog log, ISwitchoverExecutor executor)

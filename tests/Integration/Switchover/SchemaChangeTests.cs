@@ -17,17 +17,17 @@ public sealed class SchemaChangeTests(PublishingServers servers)
     [Theory]
     [InlineData(
         SwitchoverEngine.Changelog, "flip", "CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1)",
-        "table public.notes is new")]
+        "table public.notes was created")]
     [InlineData(
         SwitchoverEngine.Logical, "track", "CREATE TABLE events_2 PARTITION OF events FOR VALUES IN (2); INSERT INTO events VALUES (2)",
-        "table public.events_2 is new", Traits = ["Run", "all"])]
+        "table public.events_2 was created", Traits = ["Run", "all"])]
     [InlineData(
         SwitchoverEngine.Logical, "fence", "ALTER TABLE orders ALTER cents TYPE int USING cents * 100",
         "column public.orders.cents was changed", Traits = ["Run", "all"])]
     [InlineData(
         SwitchoverEngine.Logical, "catchup", "ALTER TABLE orders ADD extra int; UPDATE orders SET extra = 1",
-        "column public.orders.extra is new", Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Changelog, "copy", "DROP TABLE events_1", "table public.events_1 is gone", Traits = ["Run", "all"])]
+        "column public.orders.extra was created", Traits = ["Run", "all"])]
+    [InlineData(SwitchoverEngine.Changelog, "copy", "DROP TABLE events_1", "table public.events_1 was dropped", Traits = ["Run", "all"])]
     public async Task A_change_of_tables_stops_the_run_by_name_until_it_is_reset(
         SwitchoverEngine engine, string step, string change, string named)
     {
@@ -37,7 +37,8 @@ public sealed class SchemaChangeTests(PublishingServers servers)
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.SchemaChanged), (report.Outcome, report.ErrorReason));
         Assert.Contains(named, report.Error, StringComparison.Ordinal);
-        Assert.Contains(engine == SwitchoverEngine.Logical ? "keeps WAL" : "the change log grows", report.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            engine == SwitchoverEngine.Logical ? "retains WAL" : "the change log grows", report.Error, StringComparison.Ordinal);
         await move.OnSourceAsync("INSERT INTO orders VALUES (2, 7)");
         Assert.Equal(CheckStatus.Failed, (await move.CheckAsync())["SchemaChanges"].Status);
         await move.ResetAsync();
@@ -87,7 +88,7 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         await OnOtherAsync("ROLLBACK");
         report = await move.RunAsync(
             before: "fence", meanwhile: () => OnOtherAsync("BEGIN; CREATE SCHEMA unseen; CREATE TABLE unseen.late AS SELECT 1"));
-        Assert.Contains("a table is being made", report.Error, StringComparison.Ordinal);
+        Assert.Contains("is creating a table", report.Error, StringComparison.Ordinal);
         await OnOtherAsync("ROLLBACK");
 
         await move.SucceedAsync(before: "fence", meanwhile: async () =>
@@ -119,7 +120,7 @@ public sealed class SchemaChangeTests(PublishingServers servers)
 
         await move.OnTargetAsync($"{Notes}; {Extra}; UPDATE orders SET extra = 1");
         var refusal = await Assert.ThrowsAsync<PgClusterException>(() => move.RunAsync(rollback: true));
-        Assert.Matches("WayBackTables: 1: public.notes.*WayBackSchema.*public.orders.extra", refusal.Message);
+        Assert.Matches("WayBackTables: [^:]*: public.notes[^,].*WayBackSchema.*public.orders.extra", refusal.Message);
 
         await move.OnTargetAsync("DROP TABLE notes");
         await move.OnSourceAsync(Extra);

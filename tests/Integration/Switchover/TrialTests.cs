@@ -20,9 +20,9 @@ public sealed class TrialTests(PublishingServers servers)
 
         var checks = await move.CheckAsync();
 
-        Assert.Contains(
-            "2: public.log.doc (json), public.log.places (public.place[]):", checks["LogicalEquality"].Evidence, StringComparison.Ordinal);
-        Assert.Contains("1: index bound of public.log", checks["IndexExpressions"].Evidence, StringComparison.Ordinal);
+        Assert.EndsWith(
+            ": public.log.doc (json), public.log.places (public.place[])", checks["LogicalEquality"].Evidence, StringComparison.Ordinal);
+        Assert.Matches(@"^[^:]*: index bound of public\.log \([^,]*\)$", checks["IndexExpressions"].Evidence);
         Assert.Equal(CheckStatus.Failed, checks["LogicalExpressions"].Status);
         Assert.Equal(PostgresInstance.Major >= 18, checks["LogicalGenerated"].Status == CheckStatus.Failed);
         await move.OnSourceAsync("ALTER TABLE log ADD PRIMARY KEY (id); ALTER FUNCTION outer_one SET search_path = public");

@@ -92,7 +92,7 @@ public sealed class PauseTests
         Assert.Equal(LifecycleState.Unknown, lifecycle.State);
         await lifecycle.StartAsync(_ => Task.CompletedTask, Token);
         await RefusedAsync("already started", () => lifecycle.StartAsync(_ => Task.CompletedTask, Token));
-        await RefusedAsync("pause not supported", () => lifecycle.PauseAsync(Token));
+        await RefusedAsync("does not support pausing", () => lifecycle.PauseAsync(Token));
         await lifecycle.ResumeAsync(Token);
         Assert.Equal(LifecycleState.Ready, lifecycle.State);
     }

@@ -7,6 +7,9 @@ namespace PgCluster.Tests.Unit.Switchover;
 
 public sealed class StatusTests
 {
+    private const string WrongCurrent = "the participant's current database is not the source of this move";
+    private const string WrongNext = "the participant's next database is not the target of this move";
+
     private static readonly Guid Current = Id(101);
     private static readonly Guid Next = Id(102);
     private static readonly DateTimeOffset Now = new(2030, 1, 1, 12, 0, 0, TimeSpan.Zero);
@@ -14,12 +17,12 @@ public sealed class StatusTests
     public static TheoryData<Guid, Guid, string?> Ids => new()
     {
         { Current, Next, null },
-        { Id(1), Next, "db-url is invalid" },
-        { Current, Id(1), "next-db-url is invalid" },
-        { Next, Current, "next-db-url is invalid" },
-        { Guid.Empty, Next, "db-url is invalid" },
-        { Current, Guid.Empty, "next-db-url is invalid" },
-        { Guid.Empty, Guid.Empty, "next-db-url is invalid" },
+        { Id(1), Next, WrongCurrent },
+        { Current, Id(1), WrongNext },
+        { Next, Current, WrongNext },
+        { Guid.Empty, Next, WrongCurrent },
+        { Current, Guid.Empty, WrongNext },
+        { Guid.Empty, Guid.Empty, WrongNext },
     };
 
     [Theory]
@@ -41,14 +44,14 @@ public sealed class StatusTests
     }
 
     [Theory]
-    [InlineData("", "node is not connected to any DB")]
+    [InlineData("", "the participant is not connected to either database")]
     [InlineData("1.0.0:", "a connection has an unknown type: ")]
     [InlineData("1.0.0:AB", "a connection has an unknown type: AB")]
-    [InlineData("1.0.0:B:next", "a connection of this node has an unexpected type: B")]
-    [InlineData("1.0.0:D", "a connection of this node has an unexpected type: D")]
-    [InlineData("1.0.0:X", "a connection of this node has an unexpected type: X")]
+    [InlineData("1.0.0:B:next", "a connection of this participant has an unexpected type: B")]
+    [InlineData("1.0.0:D", "a connection of this participant has an unexpected type: D")]
+    [InlineData("1.0.0:X", "a connection of this participant has an unexpected type: X")]
     [InlineData("1.0.0:D:next", null)]
-    [InlineData("1.0.0:A,1.0.1:B", "node has multiple versions: 1.0.0 and 1.0.1")]
+    [InlineData("1.0.0:A,1.0.1:B", "the participant's connections report different versions: 1.0.0 and 1.0.1")]
     [InlineData("1.0.0:A,1.0.0:B,1.0.0:C:next", null)]
     public void Connections_have_to_be_where_they_belong(string connections, string? expected)
     {
@@ -82,7 +85,7 @@ public sealed class StatusTests
         Assert.Equal([60.0, 120.0, 180.0, null], nodes.Select(node => node.UptimeSeconds));
         Assert.Equal([false, true, false, false], nodes.Select(node => node.IsLeader));
         Assert.Equal([false, true, false, false], nodes.Select(node => node.CanExec));
-        Assert.Equal([null, null, "node is not connected to any DB", null], nodes.Select(node => node.ConfigError));
+        Assert.Equal([null, null, "the participant is not connected to either database", null], nodes.Select(node => node.ConfigError));
         Assert.Equal([Name(1, 'A'), Name(1, 'B')], nodes[0].Connections.Select(connection => connection.Name));
         Assert.Equal([1, 4], nodes[0].Connections.Select(connection => connection.Count));
         Assert.Equal([false, true], nodes[1].Connections.Select(connection => connection.IsNext));

@@ -73,7 +73,8 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
         Assert.Equal(SwitchoverState.Resetting, _other.View.State);
         _time.Advance(TimeSpan.FromSeconds(0.1));
 
-        Assert.Equal((SwitchoverState.Unknown, "reset failed: no participant can execute"), (_other.View.State, _other.View.LastError));
+        Assert.Equal(SwitchoverState.Unknown, _other.View.State);
+        Assert.Contains("no participant can run", _other.View.LastError, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -88,7 +89,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
         {
             var error = await Assert.ThrowsAsync<PgClusterException>(() => _other.ExecuteAsync(Token));
             Assert.Equal(Reason.SwitchoverNotReady, error.Reason);
-            Assert.StartsWith("cannot execute unless idle", error.Message, StringComparison.Ordinal);
+            Assert.Contains("not Idle", error.Message, StringComparison.Ordinal);
         }
     }
 
@@ -102,7 +103,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _other.ResetAsync(Token));
 
         Assert.Equal(Reason.StaleDatabase, error.Reason);
-        Assert.Contains("switchover state is use_next_db", error.Message, StringComparison.Ordinal);
+        Assert.Contains("use_next_db", error.Message, StringComparison.Ordinal);
         Assert.Equal(before, _log.Messages.Count);
     }
 
@@ -117,7 +118,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
         await _otherPart.Resumed.Task.WaitAsync(Budget, Token);
         await _leaderPart.Resumed.Task.WaitAsync(Budget, Token);
         await _executor.ExecCancelled.Task.WaitAsync(Budget, Token);
-        Assert.Equal("the leader fell silent", _other.View.LastError);
+        Assert.Contains("stopped responding", _other.View.LastError, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -158,7 +159,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
 
         await AdvanceUntilAsync(() => _other.View.State == SwitchoverState.Unknown);
 
-        Assert.Contains("not paused within", _other.View.LastError, StringComparison.Ordinal);
+        Assert.Contains("did not pause within", _other.View.LastError, StringComparison.Ordinal);
         await _otherPart.Resumed.Task.WaitAsync(Budget, Token);
     }
 

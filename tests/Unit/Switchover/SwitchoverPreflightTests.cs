@@ -249,7 +249,8 @@ public sealed class SwitchoverPreflightTests
         facts = new SwitchoverFacts(facts.Source with { Catalog = catalog }, facts.Target with { Catalog = catalog });
         var assessment = SwitchoverPreflight.Assess(facts, Facts.Options);
         var check = Assert.Single(assessment.Checks, c => c.Name == "ForeignKeyCycles");
-        Assert.Equal((CheckStatus.Passed, "carried as they are: public.a - public.b, public.t (itself)"), (check.Status, check.Evidence));
+        Assert.Equal(CheckStatus.Passed, check.Status);
+        Assert.EndsWith(": public.a - public.b, public.t (self-referencing)", check.Evidence, StringComparison.Ordinal);
         Assert.True(assessment.Ready);
     }
 

@@ -85,8 +85,8 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
 
     [Theory]
     [InlineData("nodes", "one restarted")]
-    [InlineData("poolers", "a pooler no longer holds its clients back")]
-    [InlineData("fence", "the session that held the tables locked was lost")]
+    [InlineData("poolers", "a pooler is no longer paused")]
+    [InlineData("fence", "the session that held the table locks was lost")]
     public async Task Whoever_lets_go_before_the_flip_calls_it_off(string who, string why)
     {
         _fake.LetGo("sequences", who);

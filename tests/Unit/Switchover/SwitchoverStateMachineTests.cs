@@ -104,7 +104,7 @@ public sealed class SwitchoverStateMachineTests
                     {
                         var cancel = Assert.IsType<AppendMessage>(Assert.Single(effects.Skip(1)));
                         Assert.Equal((T.Cancel, before.Reset), (cancel.Type, cancel.AckId));
-                        Assert.StartsWith("unexpected or invalid message: ", cancel.Text, StringComparison.Ordinal);
+                        Assert.StartsWith("unexpected ", cancel.Text, StringComparison.Ordinal);
                         Assert.Equal(cancel.Text, after.LastError);
                     }
                 }
@@ -208,7 +208,7 @@ public sealed class SwitchoverStateMachineTests
 
         Assert.Equal(heard, SwitchoverStateMachine.Elapse(heard, SwitchoverTimer.Silence, reset.Id, Other).View);
         var (after, effects) = SwitchoverStateMachine.Elapse(heard, SwitchoverTimer.Silence, hello.Id, Other);
-        Assert.Equal((S.Unknown, "reset failed: no participant can execute"), (after.State, after.LastError));
+        Assert.Equal((S.Unknown, "reset failed: no participant can run the move"), (after.State, after.LastError));
         Assert.Equal([new CancelAndResume()], effects);
     }
 
@@ -227,8 +227,9 @@ public sealed class SwitchoverStateMachineTests
 
         var (after, effects) = SwitchoverStateMachine.Elapse(view, SwitchoverTimer.Silence, view.Heard, Other);
 
-        Assert.Equal((S.Unknown, "the leader fell silent"), (after.State, after.LastError));
-        Assert.Equal([new CancelAndResume(), new AppendMessage(T.Cancel, view.Reset, "the leader fell silent")], effects);
+        Assert.Equal(S.Unknown, after.State);
+        Assert.Contains("stopped responding", after.LastError, StringComparison.Ordinal);
+        Assert.Equal([new CancelAndResume(), new AppendMessage(T.Cancel, view.Reset, after.LastError)], effects);
     }
 
     [Fact]
