@@ -48,7 +48,7 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         await _node.ExecuteAsync(cancellationToken).ConfigureAwait(false);
         await Task.WhenAny(_syncing.Task, Task.Delay(_limits.ResetTimeout, _time, cancellationToken)).Unwrap().ConfigureAwait(false);
         return _syncing.Task.IsCompleted
-            ? $"{view.Nodes.Count - 1} application instances take part in the move"
+            ? $"participating application instances: {view.Nodes.Count - 1}"
             : throw new PgClusterException(Reason.StepTimeout, $"the move was announced but did not start: {_node.View.LastError}");
     }
 
@@ -73,7 +73,7 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
     {
         _synced.TrySetResult();
         await _executing.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return $"{_node.View.Paused.Count - 1} application instances are paused";
+        return $"paused application instances: {_node.View.Paused.Count - 1}";
     }
 
     public async Task<string> FinishAsync(CancellationToken cancellationToken)

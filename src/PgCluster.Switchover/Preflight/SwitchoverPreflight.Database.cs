@@ -40,7 +40,7 @@ internal static partial class SwitchoverPreflight
         yield return facts.Resumes && source.Changes is { } changes
             ? Some("SchemaChanges", changes.NeedsReset ? CheckStatus.Failed : CheckStatus.Warning, changes.Names,
                 "schema changes on the source since the interrupted move started", changes.Remedy) with { Reason = Reason.SchemaChanged }
-            : Pass("SchemaChanges", "none");
+            : Pass("SchemaChanges", NoProblem);
 
         var made = options.CopyRoles ? RoleTransfer.Missing(source.Roles, target.Roles) : [];
         var brings = DatabaseMove.BringsSettings(options);

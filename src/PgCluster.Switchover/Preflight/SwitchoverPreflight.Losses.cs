@@ -61,7 +61,7 @@ internal static partial class SwitchoverPreflight
     {
         const string Name = nameof(SwitchoverRisk.LargeObjects);
         var objects = Invariant($"{source.LargeObjects}{(source.LargeObjects >= 1_000_000 ? " or more" : "")} large objects");
-        return source.LargeObjects == 0 ? Pass(Name, "none")
+        return source.LargeObjects == 0 ? Pass(Name, "the source has no large objects")
             : options.Schemas.Count > 0
                 ? Fail(Name, $"the source has {objects}, which a move with -Schema does not copy", "move the whole database")
             : source.Superuser ? Pass(Name, $"{objects} will be copied")

@@ -8,6 +8,7 @@ internal static partial class SwitchoverPreflight
 {
     private const int OldestVersion = 120000;
     private const int Listed = 8;
+    private const string NoProblem = "no problem found";
 
     // The first wait of a run is for transactions that are older than the run.
     private static readonly TimeSpan LongTransaction = TimeSpan.FromSeconds(60);
@@ -308,7 +309,7 @@ internal static partial class SwitchoverPreflight
                 ? Some(
                     Name, CheckStatus.Warning, older, "extensions that are older on the target",
                     "run ALTER EXTENSION … UPDATE, or install newer packages")
-                : Pass(Name, Invariant($"none of the source's {source.Extensions.Count} extensions is missing or older on the target"));
+                : Pass(Name, "no extension of the source is missing or older on the target");
     }
 
     /// <summary>Numbers in version texts compare as numbers: 1.10 is newer than 1.9.</summary>
@@ -343,7 +344,8 @@ internal static partial class SwitchoverPreflight
             "foreign keys from tables that are not moved to moved tables, which rows already on the target could violate",
             "move both tables, or check that the referencing tables are empty on the target");
         var cyclic = ForeignKeyCycles.Find(catalog.ForeignKeys);
-        yield return Pass("ForeignKeyCycles", cyclic.Count == 0 ? "none" : $"circular foreign keys, which need no action: {List(cyclic)}");
+        yield return Pass(
+            "ForeignKeyCycles", cyclic.Count == 0 ? NoProblem : $"circular foreign keys, which need no action: {List(cyclic)}");
     }
 
     private static IEnumerable<PreflightCheck> ActivityChecks(SwitchoverFacts facts, SwitchoverOptions options)
@@ -367,7 +369,7 @@ internal static partial class SwitchoverPreflight
                     "LongestTransaction",
                     source.LongestTransaction is { } some
                         ? Invariant($"the oldest transaction has been open for {some.Seconds:0.0} s")
-                        : "none");
+                        : "no other transaction is open");
         yield return Some("Vacuum", CheckStatus.Warning, source.WraparoundVacuums,
             "tables with a running anti-wraparound vacuum, which the move must wait for",
             "start the move when pg_stat_progress_vacuum no longer lists them");
@@ -386,7 +388,7 @@ internal static partial class SwitchoverPreflight
 
     private static PreflightCheck Some(string name, CheckStatus status, IReadOnlyList<string> found, string what, string remedy) =>
         found.Count == 0
-            ? Pass(name, "none")
+            ? Pass(name, NoProblem)
             : new(name, status, Invariant($"{what}: {List(found)}"), remedy);
 
     private static string List(IReadOnlyList<string> all) =>

@@ -12,6 +12,7 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
 {
     private const string Carried = $"{CatalogReader.OwnSchema}.large_objects";
     private const int AtOnce = 200;
+    private const string NoObjects = "no large objects";
 
     private const string Overview = """
         SELECT EXISTS (SELECT FROM pg_largeobject_metadata),
@@ -55,14 +56,14 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
             .ConfigureAwait(false))[0];
         if (options.Schemas.Count > 0)
         {
-            return !any ? "none" : IsAccepted || rollback ? "large objects are not copied" : throw new PgClusterException(
+            return !any ? NoObjects : IsAccepted || rollback ? "large objects are not copied" : throw new PgClusterException(
                 Reason.PreflightFailed,
                 "the source now has large objects, which a move with -Schema does not copy"
                 + " -- move the whole database, or use -Accept LargeObjects");
         }
 
         var said = _isIdle && !any
-            ? "none"
+            ? NoObjects
             : await Sql.OnAsync(databases.Target, target => RoundAsync(source, target, any, cancellationToken), cancellationToken)
                 .ConfigureAwait(false);
         _horizon = horizon;
@@ -125,7 +126,7 @@ internal sealed class LargeObjectSync(SwitchoverDatabases databases, SwitchoverO
         _isIdle = !await RemembersAsync(source, target, any, cancellationToken).ConfigureAwait(false);
         if (_isIdle)
         {
-            return "none";
+            return NoObjects;
         }
 
         var (copied, removed) = (0, 0);

@@ -81,7 +81,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
         Received.InOrder(() =>
         {
             _store.AcquireLockAsync(
-                "/master/", new LockHolder("ann@db", "switchover of orders to db.new:5432/orders"),
+                "/master/", new LockHolder("ann@db", "database move of orders to db.new:5432/orders"),
                 _config.Failover.LockTtl, _config.Failover.LockTimeout, Arg.Any<CancellationToken>());
             _keeper.PauseAsync(Lease, "ann@db", _config.Failover.PauseTimeout, _config.Failover.PauseExpiry, Arg.Any<CancellationToken>());
             _keeper.ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("db.new", 5432), "orders"), Arg.Any<CancellationToken>());
