@@ -52,7 +52,7 @@ public sealed class ConnectionTagTests
     [InlineData("PgCluster v1 SWO:A", "it does not have the form")]
     [InlineData("PgCluster v1 x SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "it does not have the form")]
     [InlineData("PgCluster  SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "it does not have the form")]
-    [InlineData("PgCluster v1 SWX:A:AAAAAAAAAAAAAAAAAAAAAA", "begins with 'SWX:'")]
+    [InlineData("PgCluster v1 SWX:A:AAAAAAAAAAAAAAAAAAAAAA", "its third field begins with 'SWX:'")]
     [InlineData("PgCluster v1 SWO:E:AAAAAAAAAAAAAAAAAAAAAA", "the type 'E' is not")]
     [InlineData("PgCluster v1 SWO::AAAAAAAAAAAAAAAAAAAAAA", "the type '' is not")]
     [InlineData("PgCluster v1 SWO:AB:AAAAAAAAAAAAAAAAAAAAAA", "the type 'AB' is not")]

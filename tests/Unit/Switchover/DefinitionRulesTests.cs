@@ -42,7 +42,7 @@ public sealed class DefinitionRulesTests
     [InlineData(
         "psql:/t/s.sql:2: NOTICE:  00000: x\npsql:/t/s.sql:7: FEHLER:  42883: no f()\npsql:/t/s.sql:7: "
             + "STATEMENT:  CREATE VIEW v\n AS secret",
-        CheckStatus.Failed, "schema: no f() (CREATE VIEW v)")]
+        CheckStatus.Failed, "target: no f() (CREATE VIEW v)")]
     [InlineData("psql: error: connection refused", CheckStatus.Failed, "connection refused")]
     public void A_failed_trial_restore_is_reported_with_its_cause(string said, CheckStatus status, string cause)
     {

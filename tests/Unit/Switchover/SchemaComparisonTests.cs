@@ -38,7 +38,7 @@ public sealed class SchemaComparisonTests
         ("sequence", true, Whole with { Sequences = [], SequenceLimits = [] }),
         ("range", true, Whole with { SequenceLimits = [new(Facts.Name("s"), 1, 50, 1, false)] }),
         ("range", false, Whole with { SequenceLimits = [new(Facts.Name("s"), 1, 500, 1, false)] }),
-        ("step", false, Whole with { SequenceLimits = [new(Facts.Name("s"), 1, 100, 2, true)] }),
+        ("increment", false, Whole with { SequenceLimits = [new(Facts.Name("s"), 1, 100, 2, true)] }),
         ("enum", true, Whole with { Enums = [new(Facts.Name("mood"), ["sad"])] }),
         ("enum", true, Whole with { Enums = [] }),
         ("enum", false, Whole with { Enums = [new(Facts.Name("mood"), ["sad", "ok", "happy"])] }),
