@@ -67,7 +67,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
         Away();
         _servers["pg01"] = _servers["pg02"] = ServerAnswer.Writes;
         Assert.Equal((PrimaryChangeKind.SplitBrain, null, 0L), Told(await NextAsync()));
-        Assert.Contains("etcd does not say who the primary is", Assert.Single(_warnings), StringComparison.Ordinal);
+        Assert.Contains("Could not read the primary from etcd", Assert.Single(_warnings), StringComparison.Ordinal);
 
         Members(0);
         Published("h:5002", 6);

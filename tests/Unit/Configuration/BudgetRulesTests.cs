@@ -19,12 +19,12 @@ public sealed class BudgetRulesTests
         },
         {
             "failover.pause_timeout", 9.999, 10,
-            ["failover.pause_timeout (10s) + failover.migrate_timeout (15s), together 25s, must be less than failover.pause_expiry (25s)"]
+            ["failover.pause_timeout (10s) + failover.migrate_timeout (15s) = 25s must be less than failover.pause_expiry (25s)"]
         },
         { "failover.migrate_timeout", 5.001, 5, ["failover.pause_timeout (5s) must be less than failover.migrate_timeout (5s)"] },
         {
             "failover.pause_expiry", 20.001, 20,
-            ["failover.pause_timeout (5s) + failover.migrate_timeout (15s), together 20s, must be less than failover.pause_expiry (20s)"]
+            ["failover.pause_timeout (5s) + failover.migrate_timeout (15s) = 20s must be less than failover.pause_expiry (20s)"]
         },
         { "failover.lock_ttl", 25.001, 25, ["failover.pause_expiry (25s) must be less than failover.lock_ttl (25s)"] },
         {
@@ -36,11 +36,11 @@ public sealed class BudgetRulesTests
         },
         {
             "health.interval", 8.999, 9,
-            ["health.interval (9s) + health.probe_timeout (1s), together 10s, must be less than health.failover_timeout (10s)"]
+            ["health.interval (9s) + health.probe_timeout (1s) = 10s must be less than health.failover_timeout (10s)"]
         },
         {
             "health.probe_timeout", 8.999, 9,
-            ["health.interval (1s) + health.probe_timeout (9s), together 10s, must be less than health.failover_timeout (10s)"]
+            ["health.interval (1s) + health.probe_timeout (9s) = 10s must be less than health.failover_timeout (10s)"]
         },
         { "health.failover_timeout", 59.999, 60, ["health.failover_timeout (1m) must be less than health.observer_timeout (1m)"] },
         { "health.observer_timeout", 10.001, 10, ["health.failover_timeout (10s) must be less than health.observer_timeout (10s)"] },
@@ -57,7 +57,7 @@ public sealed class BudgetRulesTests
         Assert.Equal(messages.Length, violations.Count);
         Assert.All(messages.Zip(violations), pair =>
         {
-            Assert.StartsWith(pair.First + ", or ", pair.Second.Message, StringComparison.Ordinal);
+            Assert.StartsWith(pair.First + "; otherwise ", pair.Second.Message, StringComparison.Ordinal);
             Assert.Contains(path, pair.Second.Paths);
         });
     }
@@ -67,14 +67,14 @@ public sealed class BudgetRulesTests
     {
         Assert.Equal(
             [
-                "c.toml:4:12: failover.pause_expiry (25s) must be less than failover.lock_ttl (20s), or somebody else may begin while "
-                    + "poolers are still paused"
+                "c.toml:4:12: failover.pause_expiry (25s) must be less than failover.lock_ttl (20s); otherwise another operation can "
+                    + "start while poolers are still paused"
             ],
             ConfigTexts.Problems("[cluster]\nname = 'demo'\n[failover]\nlock_ttl = '20s'"));
         Assert.Equal(
             [
-                "--failover-lock-ttl: failover.pause_expiry (30s) must be less than failover.lock_ttl (20s), or somebody else may begin "
-                    + "while poolers are still paused"
+                "--failover-lock-ttl: failover.pause_expiry (30s) must be less than failover.lock_ttl (20s); otherwise another operation "
+                    + "can start while poolers are still paused"
             ],
             ConfigTexts.Problems(
                 "[cluster]\nname = 'demo'\n[failover]\nlock_ttl = '90s'",

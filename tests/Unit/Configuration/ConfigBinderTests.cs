@@ -104,35 +104,35 @@ public sealed class ConfigBinderTests
     }
 
     [Theory]
-    [InlineData("failover", "pause_timeout = 5", "failover.pause_timeout is the integer 5; expected a duration with its unit")]
-    [InlineData("failover", "pause_timeout = '5'", "failover.pause_timeout is \"5\"; expected a duration with its unit")]
+    [InlineData("failover", "pause_timeout = 5", "failover.pause_timeout is the integer 5; expected a duration with a unit")]
+    [InlineData("failover", "pause_timeout = '5'", "failover.pause_timeout is \"5\"; expected a duration with a unit")]
     [InlineData(
         "failover", "pause_timeout = '999ms'",
-        "is \"999ms\"; expected a duration with its unit such as \"500ms\", \"5s\" or \"1m30s\", from 1s to 24h")]
+        "is \"999ms\"; expected a duration with a unit, such as \"500ms\", \"5s\" or \"1m30s\", from 1s to 24h")]
     [InlineData("failover", "pause_expiry = '0.5s'", "from 1s to 24h")]
-    [InlineData("failover", "resume_timeout = '0s'", "more than 0 and at most 24h")]
-    [InlineData("failover", "resume_timeout = '-5s'", "more than 0 and at most 24h")]
-    [InlineData("failover", "resume_timeout = '25h'", "more than 0 and at most 24h")]
+    [InlineData("failover", "resume_timeout = '0s'", "greater than 0 and at most 24h")]
+    [InlineData("failover", "resume_timeout = '-5s'", "greater than 0 and at most 24h")]
+    [InlineData("failover", "resume_timeout = '25h'", "greater than 0 and at most 24h")]
     [InlineData("failover", "max_lag = '16MB'", "failover.max_lag is \"16MB\"; expected a size in bytes")]
     [InlineData("failover", "max_lag = -1", "failover.max_lag is the integer -1; expected a size in bytes")]
     [InlineData("failover", "max_lag = 1.5", "failover.max_lag is a float")]
     [InlineData("failover", "max_archive_backlog = '3'", "failover.max_archive_backlog is \"3\"; expected an integer from 0 to 2147483647")]
     [InlineData("failover", "max_archive_backlog = 2147483648", "expected an integer from 0 to 2147483647")]
-    [InlineData("etcd", "endpoints = 'http://a:1'", "etcd.endpoints is \"http://a:1\"; expected one or more different URLs")]
+    [InlineData("etcd", "endpoints = 'http://a:1'", "etcd.endpoints is \"http://a:1\"; expected one or more distinct http or https URLs")]
     [InlineData("etcd", "keep_alive_time = '500ms'", "from 1s")]
     [InlineData("etcd", "keep_alive_timeout = '500ms'", "from 1s")]
     [InlineData("etcd", "endpoints = []", "etcd.endpoints is an array; expected one or more")]
     [InlineData("etcd", "endpoints = [1]", "etcd.endpoints is an array")]
-    [InlineData("etcd", "endpoints = ['a:2379']", "expected one or more different URLs")]
-    [InlineData("etcd", "endpoints = ['http://a:1/x']", "nothing behind the port")]
-    [InlineData("etcd", "endpoints = ['http://a:1', 'http://a:1/']", "different URLs")]
+    [InlineData("etcd", "endpoints = ['a:2379']", "expected one or more distinct http or https URLs")]
+    [InlineData("etcd", "endpoints = ['http://a:1/x']", "without a path")]
+    [InlineData("etcd", "endpoints = ['http://a:1', 'http://a:1/']", "distinct")]
     [InlineData("etcd", "namespace = 'pg'", "etcd.namespace is \"pg\"; expected a key that begins with /")]
-    [InlineData("etcd", "namespace = '/pg/'", "does not end with one")]
+    [InlineData("etcd", "namespace = '/pg/'", "does not end with /")]
     [InlineData("etcd", "primary_key = ''", "etcd.primary_key is \"\"")]
     [InlineData("etcd", "user = ['a']", "etcd.user is an array; expected a string")]
-    [InlineData("postgres", "user = ''", "postgres.user is \"\"; expected a string that is not empty")]
+    [InlineData("postgres", "user = ''", "postgres.user is \"\"; expected a non-empty string")]
     [InlineData(
-        "postgres", "user = \"a\\nb\"", "postgres.user is \"a\\nb\"; expected a string that is not empty and has no control characters")]
+        "postgres", "user = \"a\\nb\"", "postgres.user is \"a\\nb\"; expected a non-empty string without control characters")]
     [InlineData("postgres", "user = 2020-01-01", "postgres.user is a date or time")]
     [InlineData("postgres", "user = { name = 'x' }", "postgres.user is a table")]
     public void A_value_of_the_wrong_kind_or_range_is_refused_with_what_was_expected(string section, string line, string message)
@@ -193,16 +193,16 @@ public sealed class ConfigBinderTests
                 "c.toml:2:2: unknown table \"failovr\"; did you mean [failover]?",
                 "c.toml:4:1: cluster.name is missing; expected a name of letters, digits, '.', '-' and '_' that begins with a "
                     + "letter or digit, "
-                    + "at most 63 characters, in the file, as PGCLUSTER_CLUSTER_NAME or as --cluster-name",
+                    + "at most 63 characters (set it in the configuration file, with PGCLUSTER_CLUSTER_NAME or with --cluster-name)",
                 "c.toml:5:1: unknown key \"colour\" in [cluster]; expected one of name, manager",
                 "c.toml:7:1: unknown key \"pause-timeout\" in [etcd]; did you mean failover.pause_timeout?",
-                "c.toml:8:3: \"nodes\" is not an array of tables; expected [[nodes]] before each",
-                "PGCLUSTER_PROXY_GET_TIMEOUT: proxy.get_timeout is \"soon\"; expected a duration with its unit such as \"500ms\", "
+                "c.toml:8:3: \"nodes\" is not an array of tables; begin each entry with [[nodes]]",
+                "PGCLUSTER_PROXY_GET_TIMEOUT: proxy.get_timeout is \"soon\"; expected a duration with a unit, such as \"500ms\", "
                     + "\"5s\" or \"1m30s\", "
-                    + "more than 0 and at most 24h",
-                "--proxy-get-timeout: proxy.get_timeout is \"late\"; expected a duration with its unit such as \"500ms\", "
+                    + "greater than 0 and at most 24h",
+                "--proxy-get-timeout: proxy.get_timeout is \"late\"; expected a duration with a unit, such as \"500ms\", "
                     + "\"5s\" or \"1m30s\", "
-                    + "more than 0 and at most 24h",
+                    + "greater than 0 and at most 24h",
             ],
             ConfigTexts.Problems(
                 "pause_timeout = '5s'\n[failovr]\nx = 1\n[cluster]\ncolour = 'red'\n[etcd]\npause-timeout = '1s'\n [nodes]",
@@ -226,7 +226,8 @@ public sealed class ConfigBinderTests
                 "c.toml:3:1: nodes[0].agent is missing; expected host:port such as \"10.0.0.1:8432\" (an IPv6 address in brackets)",
                 "c.toml:3:1: nodes[0].http is missing; expected host:port such as \"10.0.0.1:8432\" (an IPv6 address in brackets)",
                 "c.toml:6:1: poolers[0].host is missing; expected a host name or an IP address, without a port",
-                "c.toml:6:1: poolers[0].keeper is missing; expected host:port, or poolers[0].node when it stands beside one",
+                "c.toml:6:1: poolers[0].keeper is missing; expected host:port of the pooler's proxy, "
+                    + "or poolers[0].node if the pooler runs on a node",
             ],
             problems);
     }
@@ -234,14 +235,14 @@ public sealed class ConfigBinderTests
     [Fact]
     public void Without_a_file_a_missing_option_names_the_variable_and_the_flag() =>
         Assert.EndsWith(
-            "in the file, as PGCLUSTER_CLUSTER_NAME or as --cluster-name", Assert.Single(ConfigTexts.Problems(null)),
+            "with PGCLUSTER_CLUSTER_NAME or with --cluster-name)", Assert.Single(ConfigTexts.Problems(null)),
             StringComparison.Ordinal);
 
     [Theory]
-    [InlineData("failover = 1", "c.toml:2:1: \"failover\" is not a table; expected [failover], once")]
-    [InlineData("[[failover]]", "c.toml:2:3: \"failover\" is not a table; expected [failover], once")]
-    [InlineData("nodes = 'pg01'", "c.toml:2:1: \"nodes\" is not an array of tables; expected [[nodes]] before each")]
-    [InlineData("nodes = ['pg01']", "c.toml:2:1: \"nodes\" is not an array of tables; expected [[nodes]] before each")]
+    [InlineData("failover = 1", "c.toml:2:1: \"failover\" is not a table; expected a single [failover] table")]
+    [InlineData("[[failover]]", "c.toml:2:3: \"failover\" is not a table; expected a single [failover] table")]
+    [InlineData("nodes = 'pg01'", "c.toml:2:1: \"nodes\" is not an array of tables; begin each entry with [[nodes]]")]
+    [InlineData("nodes = ['pg01']", "c.toml:2:1: \"nodes\" is not an array of tables; begin each entry with [[nodes]]")]
     [InlineData("poolres = []", "c.toml:2:1: unknown table \"poolres\"; did you mean [[poolers]]?")]
     [InlineData(
         "zzz = 1",
@@ -259,8 +260,8 @@ public sealed class ConfigBinderTests
 
         Assert.Equal(
             [
-                "c.toml:26:8: nodes[2].name is \"PG01\" like nodes[0].name; expected a name that no other has",
-                "c.toml:31:8: poolers[2].name is \"app\" like poolers[1].name; expected a name that no other has",
+                "c.toml:26:8: nodes[2].name (\"PG01\") is the same as nodes[0].name; names must be unique",
+                "c.toml:31:8: poolers[2].name (\"app\") is the same as poolers[1].name; names must be unique",
             ],
             problems);
     }
@@ -270,8 +271,8 @@ public sealed class ConfigBinderTests
     {
         Assert.Equal(
             [
-                "c.toml:27:8: nodes[2].host leads to \"10.0.0.1:5432\" like nodes[0].host; expected an address that no other node has",
-                "c.toml:28:9: nodes[2].agent leads to \"10.0.0.2:8432\" like nodes[1].agent; expected an address that no other node has",
+                "c.toml:27:8: nodes[2].host (\"10.0.0.1:5432\") is the same address as nodes[0].host; each node needs its own address",
+                "c.toml:28:9: nodes[2].agent (\"10.0.0.2:8432\") is the same address as nodes[1].agent; each node needs its own address",
             ],
             ConfigTexts.Problems(
                 ConfigTexts.ThreeNodes + "[[nodes]]\nname = 'pg03'\nhost = '10.0.0.1'\nagent = '10.0.0.2:8432'\nhttp = '10.0.0.3:8008'"));
@@ -288,7 +289,7 @@ public sealed class ConfigBinderTests
     public void A_pooler_stands_beside_a_node_that_there_is() =>
         Assert.Equal(
             [
-                "c.toml:29:8: poolers[2].node is \"pg03\"; expected the name of one of [[nodes]], or nothing for an application host; "
+                "c.toml:29:8: poolers[2].node is \"pg03\"; expected the name of a node in [[nodes]], or no value for an application host; "
                     + "did you mean \"pg01\"?"
             ],
             ConfigTexts.Problems(ConfigTexts.ThreeNodes + "[[poolers]]\nname = 'x'\nhost = 'h'\n\nnode = 'pg03'"));
@@ -300,9 +301,8 @@ public sealed class ConfigBinderTests
     [InlineData("manual", 2, null)]
     [InlineData(
         "availability", 2,
-        "synchronous.standbys (2) with synchronous.mode (\"availability\") is more than the 1 standbys that [[nodes]] without no_failover "
-            + "leave beside a primary; expected at most that many")]
-    [InlineData("protection", 2, "synchronous.standbys (2) with synchronous.mode (\"protection\") is more than")]
+        "synchronous.standbys (2) exceeds the number of standbys without no_failover (1), which synchronous.mode (\"availability\")")]
+    [InlineData("protection", 2, "without no_failover (1), which synchronous.mode (\"protection\")")]
     public void Commits_wait_for_no_more_standbys_than_there_can_be(string mode, int standbys, string? problem)
     {
         var text = ConfigTexts.ThreeNodes + $"[synchronous]\nmode = '{mode}'\nstandbys = {standbys}";
@@ -319,12 +319,10 @@ public sealed class ConfigBinderTests
     [Theory]
     [InlineData(
         "availability", 1, 1,
-        "c.toml:6:12: roles.voters (1) with synchronous.mode (\"availability\") leaves fewer voters beside the primary than "
-            + "synchronous.standbys (1) asks for; expected at least 2")]
+        "c.toml:6:12: roles.voters (1) must be at least 2 with synchronous.mode (\"availability\"): the primary plus synchronous.standbys (1)")]
     [InlineData(
         "protection", 3, 3,
-        "roles.voters (3) with synchronous.mode (\"protection\") leaves fewer voters beside the primary than synchronous.standbys (3) asks "
-            + "for; expected at least 4")]
+        "roles.voters (3) must be at least 4 with synchronous.mode (\"protection\"): the primary plus synchronous.standbys (3)")]
     [InlineData("availability", 4, 3, null)]
     [InlineData("performance", 1, 1, null)]
     [InlineData("manual", 1, 1, null)]
@@ -362,18 +360,18 @@ public sealed class ConfigBinderTests
     public void Pacemaker_and_the_agents_do_not_both_write_the_list() =>
         Assert.Equal(
             [
-                "c.toml:3:20: synchronous.mode (\"availability\") needs cluster.manager \"native\"; expected \"manual\", "
-                    + "or two managers would write synchronous_standby_names"
+                "c.toml:3:20: synchronous.mode (\"availability\") requires cluster.manager = \"native\"; use \"manual\", "
+                    + "because Pacemaker manages synchronous_standby_names"
             ],
             ConfigTexts.Problems("cluster.name = 'demo'\ncluster.manager = 'pacemaker'\nsynchronous.mode = 'availability'"));
 
     [Theory]
-    [InlineData("tls.ca_file = 'a'", "c.toml:2:15: tls.ca_file without tls.cert_file and tls.key_file; expected all of them or none")]
+    [InlineData("tls.ca_file = 'a'", "c.toml:2:15: tls.ca_file is set without tls.cert_file and tls.key_file; set all of them or none")]
     [InlineData(
         "tls.ca_file = 'a'\ntls.key_file = 'k'",
-        "c.toml:3:16: tls.ca_file and tls.key_file without tls.cert_file; expected all of them or none")]
-    [InlineData("etcd.cert_file = 'c'", "c.toml:2:18: etcd.cert_file without etcd.key_file; expected both or none")]
-    [InlineData("etcd.user = 'u'", "c.toml:2:13: etcd.user without etcd.password_file; expected both or none")]
+        "c.toml:3:16: tls.ca_file and tls.key_file are set without tls.cert_file; set all of them or none")]
+    [InlineData("etcd.cert_file = 'c'", "c.toml:2:18: etcd.cert_file is set without etcd.key_file; set both or none")]
+    [InlineData("etcd.user = 'u'", "c.toml:2:13: etcd.user is set without etcd.password_file; set both or none")]
     public void What_belongs_together_is_given_together(string lines, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{lines}"));
 
@@ -385,7 +383,7 @@ public sealed class ConfigBinderTests
     [InlineData(
         "PGCLUSTER_FAILOVER_PAUSE_TIMOUT",
         "PGCLUSTER_FAILOVER_PAUSE_TIMOUT: unknown variable; did you mean PGCLUSTER_FAILOVER_PAUSE_TIMEOUT?")]
-    [InlineData("PGCLUSTER_NODES_PORT", "PGCLUSTER_NODES_PORT: unknown variable; options of [[nodes]] can only stand in the file")]
+    [InlineData("PGCLUSTER_NODES_PORT", "PGCLUSTER_NODES_PORT: unknown variable; options of [[nodes]] can only be set in the configuration file")]
     public void A_misspelt_variable_is_not_silently_ignored(string variable, string message) =>
         Assert.Equal([message], ConfigTexts.Problems("cluster.name = 'demo'", new() { [variable] = "5s" }));
 
@@ -398,7 +396,7 @@ public sealed class ConfigBinderTests
 
     [Theory]
     [InlineData("failover.pause_timout", "failover.pause_timout: unknown option; did you mean failover.pause_timeout?")]
-    [InlineData("nodes.port", "nodes.port: unknown option; options of [[nodes]] can only stand in the file")]
+    [InlineData("nodes.port", "nodes.port: unknown option; options of [[nodes]] can only be set in the configuration file")]
     [InlineData("x", "x: unknown option; expected the name of an option")]
     public void An_unknown_flag_is_refused(string path, string message) =>
         Assert.Equal([message], ConfigTexts.Problems("cluster.name = 'demo'", flags: new() { [path] = "5s" }));

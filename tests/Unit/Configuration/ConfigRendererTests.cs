@@ -82,23 +82,25 @@ public sealed class ConfigRendererTests
 
         var lines = ConfigRenderer.Render(loaded.Config, comments: true, loaded.Origins).Split('\n');
 
-        AssertFollows(lines, "# The cluster's name. (name; required; from c.toml:2:8)", "name = \"demo\"");
+        AssertFollows(lines, "# Name of the cluster. (name; required; from c.toml:2:8)", "name = \"demo\"");
         AssertFollows(
-            lines, "# Prefix of every key; empty for none. (key prefix; default /pgcluster/ and the cluster's name; from default)",
+            lines, $"# {Help("etcd.namespace")} (key prefix; default /pgcluster/ followed by cluster.name; from default)",
             "namespace = \"/pgcluster/demo\"");
         AssertFollows(
-            lines, "# How long one pooler may take to pause. (duration; default \"5s\"; from --failover-pause-timeout)",
+            lines, $"# {Help("failover.pause_timeout")} (duration; default \"5s\"; from --failover-pause-timeout)",
             "pause_timeout = \"6s\"");
         AssertFollows(
             lines,
-            "# WAL a target may lag behind before a planned failover refuses. (bytes; default \"16MiB\"; from PGCLUSTER_FAILOVER_MAX_LAG)",
+            $"# {Help("failover.max_lag")} (bytes; default \"16MiB\"; from PGCLUSTER_FAILOVER_MAX_LAG)",
             "max_lag = \"1GiB\"");
-        AssertFollows(lines, "# Port of its PostgreSQL. (TCP port; default 5432; from default)", "port = 5432");
+        AssertFollows(lines, "# Port of PostgreSQL. (TCP port; default 5432; from default)", "port = 5432");
         AssertFollows(
-            lines, "# Where its agent serves the agent API. (host:port; required; from c.toml:13:9)", "agent = \"10.0.0.2:8432\"");
+            lines, $"# {Help("nodes.agent")} (host:port; required; from c.toml:13:9)", "agent = \"10.0.0.2:8432\"");
         AssertFollows(
-            lines, "# Where the process listens that keeps its pauses. (host:port; default the agent of its node; from default)",
+            lines, $"# {Help("poolers.keeper")} (host:port; default nodes.agent of poolers.node; from default)",
             "keeper = \"10.0.0.1:8432\"");
+
+        static string Help(string path) => ConfigSchema.Options.Single(option => option.Path == path).Help;
     }
 
     [Fact]

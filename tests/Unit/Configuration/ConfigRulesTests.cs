@@ -8,13 +8,13 @@ public sealed class ConfigRulesTests
     // name@host:port/data_directory of two nodes; what is refused, or nothing.
     [Theory]
     [InlineData("pg01@h1:5432/d", "pg02@h2:5432/d", "")]
-    [InlineData("pg01@h1:5432/d", "PG01@h2:5432/d", "nodes[1].name is \"PG01\" like nodes[0].name")]
-    [InlineData("pg-1@h1:5432/d", "pg_1@h2:5432/d", "both would have the replication slot pgcluster_pg_1")]
-    [InlineData("pg.1@h1:5432/d", "PG-1@h2:5432/d", "both would have the replication slot pgcluster_pg_1")]
+    [InlineData("pg01@h1:5432/d", "PG01@h2:5432/d", "nodes[1].name (\"PG01\") is the same as nodes[0].name")]
+    [InlineData("pg-1@h1:5432/d", "pg_1@h2:5432/d", "would share the replication slot pgcluster_pg_1")]
+    [InlineData("pg.1@h1:5432/d", "PG-1@h2:5432/d", "would share the replication slot pgcluster_pg_1")]
     [InlineData("pg01@h1:5432/d", "aaaaaaaaaabbbbbbbbbbccccccccccddddddddddeeeeeeeeeefffg@h2:5432/d", "at most 53 characters")]
     [InlineData("pg01@h1:5432/d", "aaaaaaaaaabbbbbbbbbbccccccccccddddddddddeeeeeeeeeefff@h2:5432/d", "")]
-    [InlineData("pg01@h1:5432/d", "pg02@H1:5432/e", "nodes[1].host leads to \"H1:5432\" like nodes[0].host")]
-    [InlineData("pg01@::1:5432/d", "pg02@0:0::1:5432/e", "nodes[1].host leads to \"[0:0::1]:5432\" like nodes[0].host")]
+    [InlineData("pg01@h1:5432/d", "pg02@H1:5432/e", "nodes[1].host (\"H1:5432\") is the same address as nodes[0].host")]
+    [InlineData("pg01@::1:5432/d", "pg02@0:0::1:5432/e", "nodes[1].host (\"[0:0::1]:5432\") is the same address as nodes[0].host")]
     [InlineData("pg01@h1:5432/d", "pg02@h1:5433/e", "")]
 
     // Containers of one host have the same directory inside.

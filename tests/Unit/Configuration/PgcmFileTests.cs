@@ -160,22 +160,22 @@ public sealed class PgcmFileTests
     [Theory]
     [InlineData(
         "pgbouncer-password = 'secret'",
-        "c.toml:1:22: pgbouncer-password stands in a file that many may read; expected [[poolers]] with password_file, "
-            + "the path of a file with nothing but the password")]
+        "c.toml:1:22: pgbouncer-password is not supported, because this file may be world-readable; "
+            + "put the password in a separate file and set password_file in [[poolers]]")]
     [InlineData("pause-expriy = '25s'\npause-timeout = '5s'", "c.toml:1:1: unknown key \"pause-expriy\"; did you mean pause-expiry?")]
     [InlineData(
         "failover-api-endpoints = 'pg01:8080'",
-        "c.toml:1:26: failover-api-endpoints is no array; expected one such as [\"pg01:8080\", \"pg02:8080\"]")]
+        "c.toml:1:26: failover-api-endpoints is not an array such as [\"pg01:8080\", \"pg02:8080\"]")]
     [InlineData(
         "failover-api-endpoints = ['pg01']",
-        "c.toml:1:27: failover-api-endpoints has something that is no address; expected host:port such as \"pg01:8080\"")]
+        "c.toml:1:27: failover-api-endpoints contains an invalid address; expected host:port such as \"pg01:8080\"")]
     [InlineData(
         "bind-address = ':8081'",
-        "c.toml:1:16: bind-address has a port that no address of failover-api-endpoints has; expected the same one, as that is where the "
-            + "agent listens and is looked for")]
+        "c.toml:1:16: the port of bind-address does not appear in failover-api-endpoints; the agent listens on the port that is listed "
+            + "there, so use the same port in both")]
     [InlineData(
         "pause-timeout = '500ms'",
-        "c.toml:1:17: failover.pause_timeout is \"500ms\"; expected a duration with its unit such as \"500ms\", \"5s\" or \"1m30s\", "
+        "c.toml:1:17: failover.pause_timeout is \"500ms\"; expected a duration with a unit, such as \"500ms\", \"5s\" or \"1m30s\", "
             + "from 1s to 24h")]
     [InlineData("pgbouncer-port = 'many'", "c.toml:1:18: poolers[0].port is \"many\"; expected an integer from 1 to 65535")]
     public void What_cannot_be_taken_over_is_named(string toml, string problem) => Assert.Contains(problem, ConfigTexts.Problems(toml));
@@ -186,7 +186,7 @@ public sealed class PgcmFileTests
         var problem = Assert.Single(ConfigTexts.Problems("failover-api-endpoints = ['10.0.0.1:8080', 'pg02:8080']"));
 
         Assert.StartsWith(
-            "c.toml:1:27: \"10.0.0.1:8080\" of failover-api-endpoints does not say what Pacemaker calls this node", problem,
+            "c.toml:1:27: the Pacemaker node name cannot be derived from \"10.0.0.1:8080\" in failover-api-endpoints", problem,
             StringComparison.Ordinal);
     }
 

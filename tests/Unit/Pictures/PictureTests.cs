@@ -55,13 +55,13 @@ public sealed class PictureTests
         Assert.Equal(
             """
             × a        primary    a:1  SPLIT BRAIN  timeline 0
-            ├─ ● b     standby    b:1  next in line
+            ├─ ● b     standby    b:1  failover candidate
             │  └─ ● c  standby    c:1
             └─ ◇ p     pooler     p:2  0 clients
             × d        primary    d:1  SPLIT BRAIN  timeline 0
             ● x        standby    x:1
             └─ ● y     standby    y:1
-            ◇ q        pooler     p:2  0 clients  leads to z:1
+            ◇ q        pooler     p:2  0 clients  points to z:1
             """,
             string.Join('\n', TopologyTree.Draw(nodes, [pooler, pooler with { Name = "q", PointsTo = "z:1" }], "b")));
 
@@ -105,7 +105,7 @@ public sealed class PictureTests
         OperationReport[] history =
             [Failover with { StartedAt = March.AddDays(-3) }, back, back with { Kind = "handover", Steps = [Step("failover", 0, 10)] }];
         Assert.Matches(
-            "(?s)>2</b>operations.*>1</b>planned.*>6 s</b>of planned.*>a<.*>21 d<.*>b<.*>10 d<",
+            "(?s)>2</b>operations.*>1</b>planned.*>6 s</b>total planned.*>a<.*>21 d<.*>b<.*>10 d<",
             new HistoryArticle(history, March, March.AddMonths(1)).Draw("", false).ToString());
     }
 
