@@ -319,7 +319,8 @@ public sealed class ConfigBinderTests
     [Theory]
     [InlineData(
         "availability", 1, 1,
-        "c.toml:6:12: roles.voters (1) must be at least 2 with synchronous.mode (\"availability\"): the primary plus synchronous.standbys (1)")]
+        "c.toml:6:12: roles.voters (1) must be at least 2 with synchronous.mode (\"availability\"): "
+            + "the primary plus synchronous.standbys (1)")]
     [InlineData(
         "protection", 3, 3,
         "roles.voters (3) must be at least 4 with synchronous.mode (\"protection\"): the primary plus synchronous.standbys (3)")]
@@ -383,7 +384,8 @@ public sealed class ConfigBinderTests
     [InlineData(
         "PGCLUSTER_FAILOVER_PAUSE_TIMOUT",
         "PGCLUSTER_FAILOVER_PAUSE_TIMOUT: unknown variable; did you mean PGCLUSTER_FAILOVER_PAUSE_TIMEOUT?")]
-    [InlineData("PGCLUSTER_NODES_PORT", "PGCLUSTER_NODES_PORT: unknown variable; options of [[nodes]] can only be set in the configuration file")]
+    [InlineData(
+        "PGCLUSTER_NODES_PORT", "PGCLUSTER_NODES_PORT: unknown variable; options of [[nodes]] can only be set in the configuration file")]
     public void A_misspelt_variable_is_not_silently_ignored(string variable, string message) =>
         Assert.Equal([message], ConfigTexts.Problems("cluster.name = 'demo'", new() { [variable] = "5s" }));
 
