@@ -17,7 +17,7 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
         await Poll.UntilAsync(
             "every agent waits",
             async () => (await lab.Cluster.GetNodesAsync(Token))
-                .All(n => n.Evidence.Contains("ran already before its agent came", StringComparison.Ordinal)),
+                .All(n => n.Evidence.Contains("was running before its agent", StringComparison.Ordinal)),
             TimeSpan.FromMinutes(3));
         Assert.Null(await lab.Store.GetAsync(StoreKeys.Leader, Token));
         Assert.Equal(

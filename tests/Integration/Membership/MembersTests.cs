@@ -74,7 +74,7 @@ public sealed class MembersTests(MembersLab lab)
         var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.ForeignServer), (report.Outcome, report.ErrorReason));
-        Assert.Contains("is of another cluster", report.Error, StringComparison.Ordinal);
+        Assert.Contains("belongs to another cluster", report.Error, StringComparison.Ordinal);
         Assert.Equal(before, SHA256.HashData(await File.ReadAllBytesAsync(control, Token)));
         Assert.Null(DataDirectoryProcesses.FindPostmaster(request.DataDirectory));
         Assert.Null(await lab.Store.GetAsync(StoreKeys.Members + "pg05", Token));

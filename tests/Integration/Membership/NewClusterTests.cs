@@ -24,7 +24,9 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         await Poll.UntilAsync(
             "every agent waits",
             async () =>
-                (await lab.Cluster.GetNodesAsync(Token)).All(n => n.Evidence.Contains("there is no server yet", StringComparison.Ordinal)),
+                (await lab.Cluster.GetNodesAsync(Token)).All(n =>
+                    n.Evidence.Contains("is not initialized", StringComparison.Ordinal)
+                    || n.Evidence.Contains("no node has a database yet", StringComparison.Ordinal)),
             TimeSpan.FromMinutes(3));
         await RefusesWhatIsInTheWayAsync();
         await LeavesNothingBehindAsync("initdb", carriedOut: true);
@@ -95,7 +97,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         Directory.Delete(alien);
         File.SetUnixFileMode(lab.PasswordFile, UnixFileMode.UserRead | UnixFileMode.OtherRead);
         Assert.Contains(
-            "until its mode is 0600",
+            "mode to 0600",
             (await lab.Cluster.PrepareAsync(Request, Token))
                 .Plan.Checks.Single(c => c is { Name: "CanBeMade", Status: CheckStatus.Failed }).Evidence,
             StringComparison.Ordinal);
@@ -111,7 +113,8 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.AgentUnreachable), (report.Outcome, report.ErrorReason));
         Assert.Equal(
-            carriedOut ? "removed" : "nothing was there", report.Steps.Single(s => s is { Name: "initdb", Phase: StepPhase.Undo }).Detail);
+            carriedOut ? "removed" : "there was nothing to remove",
+            report.Steps.Single(s => s is { Name: "initdb", Phase: StepPhase.Undo }).Detail);
         await NothingIsThereAsync();
     }
 

@@ -128,7 +128,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
         {
             waiting = lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(5), Say, Token);
             await Poll.UntilAsync(
-                "it is missed", () => said.Any(s => s.Contains($"{node}: its agent does not answer", StringComparison.Ordinal)));
+                "it is missed", () => said.Any(s => s.Contains($"{node}: its agent does not respond", StringComparison.Ordinal)));
             Assert.False(waiting.IsCompleted);
         }
 

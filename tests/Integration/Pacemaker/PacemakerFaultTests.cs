@@ -57,7 +57,8 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
             $"{report.Outcome}: {report.Error}\n{await cluster.ShowAsync()}");
 
         Assert.Contains(report.Steps, s => s is { Name: "move", Phase: StepPhase.Undo }
-            && s.Detail.Contains($"; {report.NewPrimary} is the primary", StringComparison.Ordinal));
+            && s.Detail.Replace("is still ", "is ", StringComparison.Ordinal)
+                .Contains($"; {report.NewPrimary} is the primary", StringComparison.Ordinal));
 
         // What Pacemaker had begun it may bring to its end after that.
         await cluster.WaitUntilSoundAsync();
@@ -244,7 +245,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     /// <summary>A check that says so of a server that runs.</summary>
     private static bool DoesNotStream(PreflightCheck check, string node) =>
         check is { Name: "StandbyStreams", Status: CheckStatus.Failed } && check.Evidence.Contains(node, StringComparison.Ordinal)
-        && !check.Evidence.Contains("does not answer", StringComparison.Ordinal);
+        && !check.Evidence.Contains("not respond", StringComparison.Ordinal);
 
     /// <summary>The node's server, which is the primary, gets writes that no other has, and another takes its place.</summary>
     private async Task MakeDivergeAsync(string from)

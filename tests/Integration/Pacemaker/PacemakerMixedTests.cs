@@ -38,7 +38,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
                 (NodeRole.Standby, NodeState.Running, SyncState.Sync),
                 nodes.Where(n => n.Name == synchronous).Select(n => (n.Role, n.State, n.SyncState)).Single());
             Assert.All(nodes.Where(n => theirs.Contains(n.Name)), n => Assert.StartsWith(
-                $"pgsql-cluster-manager's agent; as {primary} sees it in Pacemaker", n.Evidence, StringComparison.Ordinal));
+                $"pgsql-cluster-manager agent; Pacemaker on {primary} reports", n.Evidence, StringComparison.Ordinal));
 
             var pooler = cluster.Config.Poolers.Single(p => p.Node == synchronous);
             await using var meter = await WriteGapMeter.StartAsync(
@@ -48,7 +48,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
             Assert.Equal(cluster.Hosts.Host(synchronous).Address, (await cluster.Store.GetAsync("/master", Token))!.Value);
             Assert.Contains(
                 there.Steps,
-                s => s.Name == "repoint" && s.Detail.Contains("pgsql-cluster-manager's agent does not say it", StringComparison.Ordinal));
+                s => s.Name == "repoint" && s.Detail.Contains("not confirmed for", StringComparison.Ordinal));
 
             // The primary's agent is theirs now: only Pacemaker says who is what, and nobody removes the lock file that it leaves.
             await PacemakerCluster.WaitUntilAsync(

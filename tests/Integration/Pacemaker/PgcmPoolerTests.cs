@@ -41,7 +41,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
 
         var seen = await keeper.GetAsync(Token);
         Assert.Equal(("pg01", PoolerState.Active, true, null), (seen.Name, seen.State, seen.IsPgcm, seen.PointsTo));
-        Assert.Contains("has no word for whether its pooler is paused", seen.Evidence, StringComparison.Ordinal);
+        Assert.Contains("assumed to be active", seen.Evidence, StringComparison.Ordinal);
 
         var lease = await keeper.PauseAsync("op1", "ann", TimeSpan.FromSeconds(29.5), TimeSpan.FromSeconds(299.001), Token);
         Assert.Equal(
