@@ -169,7 +169,8 @@ internal static class ConfigRules
         {
             yield return new(
                 ["synchronous.mode", "cluster.manager"],
-                $"{mode} requires cluster.manager = \"native\"; use \"manual\", because Pacemaker manages synchronous_standby_names");
+                $"{mode} requires cluster.manager = \"native\"; use \"manual\", "
+                    + "because the cluster manager sets synchronous_standby_names");
         }
 
         // The primary is one of them. A commit that only a no_failover node has would be lost with the primary.

@@ -41,7 +41,8 @@ public sealed class PatroniLeftoverTests(AdoptionLab lab) : IClassFixture<Adopti
     {
         await Poll.UntilAsync(
             "every agent waits",
-            async () => (await lab.Cluster.GetNodesAsync(Token)).All(n => n.Evidence.Contains("was running before", StringComparison.Ordinal)),
+            async () => (await lab.Cluster.GetNodesAsync(Token))
+                .All(n => n.Evidence.Contains("was running before", StringComparison.Ordinal)),
             TimeSpan.FromMinutes(3));
         await lab.SqlAsync("pg01", "SELECT pg_create_physical_replication_slot('barman', true)::text");
         foreach (var node in Nodes)

@@ -362,7 +362,7 @@ public sealed class ConfigBinderTests
         Assert.Equal(
             [
                 "c.toml:3:20: synchronous.mode (\"availability\") requires cluster.manager = \"native\"; use \"manual\", "
-                    + "because Pacemaker manages synchronous_standby_names"
+                    + "because the cluster manager sets synchronous_standby_names"
             ],
             ConfigTexts.Problems("cluster.name = 'demo'\ncluster.manager = 'pacemaker'\nsynchronous.mode = 'availability'"));
 

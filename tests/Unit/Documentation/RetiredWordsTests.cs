@@ -79,7 +79,8 @@ public sealed partial class RetiredWordsTests
     }
 
     [GeneratedRegex("""
-        `[^`\n]*` | \]\([^)]*\) | </?[A-Za-z][^<>\n]*>                          # code, link target, tag
+        `[^`\n]*` | \]\([^)]*\)                                                 # code, link target
+        | <(?:Label|\w*Name)>\w+(?=<) | </?[A-Za-z][^<>\n]*>                    # column or property of a view, tag
         | \{\w+(?::[^{}\n]*)?\}(?:\.\w+)*                                       # placeholder
         | pgcluster(?:[ ]nodes?)?[ ](?:switchover|guard|handover)               # command
         | (?<!\w)(?:--?|\$)[A-Za-z][\w-]*                                       # flag, parameter, variable
@@ -89,8 +90,8 @@ public sealed partial class RetiredWordsTests
         """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex Name { get; }
 
-    // One word that is a cell of a table, a key or its value, or the content of an XML element.
-    [GeneratedRegex(@"(?<=^ *|  |[:=>]|[:=\d] |^\.[BI]R? )\b[\w-]+(?=$|  | ?[:=<])", RegexOptions.Multiline)]
+    // One word that is a cell of a table, or a key or its value.
+    [GeneratedRegex(@"(?<=^ *|  |[:=]|[:=\d] |^\.[BI]R? )\b[\w-]+(?=$|  | ?[:=])", RegexOptions.Multiline)]
     private static partial Regex Value { get; }
 
     [GeneratedRegex(@"^(?:(?!// ).)*", RegexOptions.Multiline)]
