@@ -96,8 +96,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
             {
                 throw new PgClusterException(
                     Reason.NotSupportedHere,
-                    $"this node cannot become the leader: leader.watchdog is required, but {_file.WatchdogDevice} cannot be used; "
-                        + $"see {_logFile}");
+                    $"leader.watchdog is required, but {_file.WatchdogDevice} cannot be used; see {_logFile}");
             }
 
             await Task.Delay(Poll, _time, cancellationToken);

@@ -161,12 +161,11 @@ internal static partial class TomlReader
             : Begins("Expecting `=`") ? Unexpected("=")
             : Ends("`closebracketdouble`)") ? Unexpected("]]")
             : Ends("`closebracket`)") ? Unexpected("]")
-            : Ends("a key of letters, digits, - and _, or a quoted key") || Ends("] found")
-                ? Unexpected("a key: letters, digits, - and _, or anything in quotes")
+            : Ends("for a base key") || Ends("] found") ? Unexpected("a key: letters, digits, - and _, or anything in quotes")
             : isBare
                 ? At(
                     start, "the unquoted value is not a number, date, time, true or false",
-                    "a quoted string, a number without leading zeros, a date such as 2026-01-31 or a time such as 23:59:00")
+                    "a quoted string, a number without leading zeros, or a date or time such as 2026-01-31 or 23:59:00")
             : Ends("`newline`") ? Unexpected("the end of the line or a comment")
             : Ends("a value") ? Unexpected("a string in quotes, a number, true, false, a date or time, an array or an inline table")
             : Ends("for an array") || Begins("Missing a `,`") ? Unexpected("a comma or ]")

@@ -60,7 +60,7 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://app:hidden@db/shop#x", "%23")]
     [InlineData("postgresql://app:hidden@db/shop?sslmode", "name=value")]
     [InlineData("postgresql://app:hidden@db/shop?sslmode=maybe", "sslmode")]
-    [InlineData("postgresql://app:hidden@db/shop?sslmode=prefer&sslmode=allow", "twice")]
+    [InlineData("postgresql://app:hidden@db/shop?sslmode=prefer&sslmode=allow", "sslmode is specified more than once")]
     [InlineData("postgresql://app:hidden@db/shop?target_session_attrs=standby", "target_session_attrs")]
     [InlineData("postgresql://app:hidden@db/shop?gssencmode=require", "gssencmode")]
     [InlineData("postgresql://app:hidden@db/shop?sslcrl=revoked.pem", "sslcrl")]

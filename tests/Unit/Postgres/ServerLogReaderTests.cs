@@ -38,7 +38,7 @@ public sealed class ServerLogReaderTests
         PostgresLog.DiedStarting(RecentLog.OfProcess, "quoted", "STATEMENT:  select 4711");
 
         Assert.DoesNotContain(
-            "4711", RecentLog.OfProcess.Read().Single(line => line.Message.Contains("of quoted", StringComparison.Ordinal)).Message,
+            "4711", RecentLog.OfProcess.Read().Single(line => line.Message.Contains("on quoted", StringComparison.Ordinal)).Message,
             StringComparison.Ordinal);
     }
 
