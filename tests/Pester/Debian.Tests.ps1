@@ -18,6 +18,15 @@ Describe 'The package of the agent' -Skip:(-not $possible) {
         gzip --decompress --stdout "$root/usr/share/man/man1/pgcluster.1.gz" | Should -Contain '.SH NAME'
     }
 
+    It 'has completion for <Shell>' -ForEach @(
+        @{ Shell = 'bash'; File = 'bash-completion/completions/pgcluster' }
+        @{ Shell = 'zsh'; File = 'zsh/vendor-completions/_pgcluster' }
+        @{ Shell = 'fish'; File = 'fish/vendor_completions.d/pgcluster.fish' }
+    ) {
+        Get-Content "$root/usr/share/$File" | Should -Be (& "$root/usr/bin/pgcluster" completion $Shell)
+        'repair', '--method', 're' | & "$root/usr/bin/pgcluster" __complete | Should -Be Rewind
+    }
+
     It 'has units that systemd accepts' -Skip:(-not (Get-Command systemd-analyze -ErrorAction Ignore)) {
         $units = foreach ($unit in Get-ChildItem "$root/lib/systemd/system") {
             (Get-Content -Raw $unit).Replace('=/usr/lib/pgcluster/', "=$root/usr/lib/pgcluster/") | Set-Content $unit

@@ -25,11 +25,11 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
     BeforeAll { $seen = Invoke-Scenario NewCluster }
 
     It 'refuses <Case> by name' -ForEach @(
-        @{ Case = 'Unreachable'; Text = 'HostReachable: pg05 cannot be reached by ssh*' }
-        @{ Case = 'NoSudo'; Text = 'HostRoot: the login on pg04 cannot become root*' }
-        @{ Case = 'Data'; Text = 'HostUnused: on pg03, /var/lib/postgresql/shop has content*' }
+        @{ Case = 'Unreachable'; Text = 'HostReachable: *pg05*ssh*' }
+        @{ Case = 'NoSudo'; Text = 'HostRoot: *pg04 cannot become root*' }
+        @{ Case = 'Data'; Text = 'HostUnused: on pg03, /var/lib/postgresql/shop is not empty*' }
         @{ Case = 'Version'; Text = 'HostPackages: the repositories of pg01 offer PostgreSQL 15, and the cluster needs 17*' }
-        @{ Case = 'Twice'; Text = 'HostsDistinct: 10.0.0.12 is used twice*' }
+        @{ Case = 'Twice'; Text = 'HostsDistinct: *10.0.0.12*' }
     ) {
         $seen.Refusals.$Case | Should -BeLike $Text
     }

@@ -23,19 +23,19 @@ Describe 'A cluster that is set up by hand' -Tag Cluster -Skip:(-not (Test-Bed))
 
     It 'says which agents reach a receiver' {
         $seen.Delivered | Should -Be $false, $false, $true, $true
-        $seen.Told | Should -Contain 'a test from the agent of pg03; nothing has happened'
+        $seen.Told | Should -Contain 'test notification from the agent of pg03; no action is needed'
     }
 
     It 'has an observer that refuses to start without its key, and works with one that is its own alone' {
-        $seen.Observer | Should -Match 'chown'
+        $seen.Observer | Should -Match 'the user pgcluster owns both files'
         $seen.VotersWithoutKey | Should -Be 'pg01', 'pg02', 'pg03'
         $seen.ObserverKey | Should -Be 'pgcluster 600'
     }
 
     It 'warns of a password that goes to etcd in clear text, and refuses it where certificates have roles' {
         @($seen.Plain) -match '^StoreQuorum Passed' | Should -Not -BeNullOrEmpty
-        $seen.Plain | Should -Contain "StoreTls Warning etcd's password goes to http://10.0.0.13:2479 in clear text"
-        $seen.PlainWithOperators | Should -BeLike '*password would go to http://10.0.0.13:2479 in clear text; expected https://*'
+        @($seen.Plain) -like 'StoreTls Warning *password*http://10.0.0.13:2479*' | Should -Not -BeNullOrEmpty
+        $seen.PlainWithOperators | Should -BeLike '*password*http://10.0.0.13:2479 in clear text*https://*'
     }
 
     It 'goes on serving with a certificate whose key is missing, and says so' {
@@ -44,7 +44,7 @@ Describe 'A cluster that is set up by hand' -Tag Cluster -Skip:(-not (Test-Bed))
     }
 
     It 'warns of a certificate that ends soon' {
-        $seen.Soon[0] | Should -BeLike 'Warning tls.cert_file of pg01 ends*'
+        $seen.Soon[0] | Should -BeLike 'Warning tls.cert_file of pg01 expires*'
         $seen.Soon[1] | Should -BeLike "*} $($seen.Ends)"
     }
 

@@ -192,7 +192,8 @@ internal static class SwitchoverCommand
         (switchover, cancellationToken) => switchover.CompleteAsync(cancellationToken),
         status => HasCutOver(status)
             ? $"stop reverse replication from {status.InCharge}; a rollback is then impossible"
-            : throw new PgClusterException(Reason.SwitchoverNotReady, "the move has not cut over yet; run 'switchover start' first"));
+            : throw new PgClusterException(
+                Reason.SwitchoverNotReady, "the move has not cut over yet; run 'pgcluster switchover start' first"));
 
     private static Command Reset() =>
         Simple(
@@ -204,7 +205,7 @@ internal static class SwitchoverCommand
             },
             status => HasCutOver(status)
                 ? throw new PgClusterException(
-                    Reason.StaleDatabase, "the move has already cut over; run 'switchover start --rollback' or 'switchover complete'")
+                    Reason.StaleDatabase, "the move has already cut over; undo it with 'pgcluster switchover start --rollback'")
                 : $"cancel the move, and remove the rows and any schema that it copied to {status.TargetUri}");
 
     private static bool HasCutOver(SwitchoverStatus status) =>

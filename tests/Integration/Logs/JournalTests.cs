@@ -29,7 +29,7 @@ public sealed class JournalTests : IDisposable
     {
         var lines = await ReadAsync("text", "", "supervise", "--node", "pg01");
 
-        Assert.Contains(lines, line => line.StartsWith("<4>Waiting for pooler pg01 to answer", StringComparison.Ordinal));
+        Assert.Contains(lines, line => line.StartsWith("<4>Waiting for pooler pg01 to respond", StringComparison.Ordinal));
         Assert.All(lines, line => Assert.Matches("^<[46]>[^{]", line));
     }
 

@@ -135,7 +135,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
     private (int Count, double Seconds) LastDrain(string name)
     {
         var line = JsonElement.Parse(
-            File.ReadLines(FileOf(name)).Last(line => line.Contains("Streams that are told to end", StringComparison.Ordinal)))
+            File.ReadLines(FileOf(name)).Last(line => line.Contains("\"EventId\":5021,", StringComparison.Ordinal)))
             .GetProperty("State");
         return (line.GetProperty("Count").GetInt32(), line.GetProperty("Seconds").GetDouble());
     }

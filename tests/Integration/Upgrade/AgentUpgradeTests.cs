@@ -107,7 +107,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         await FollowAsync("agent-" + node);
         await Poll.UntilAsync("the pause is over", async () => (await keeper.GetAsync(Token)).State == PoolerState.Active);
         Assert.Equal(
-            ("op1", "its expiry was over"),
+            ("op1", "the pause expired"),
             ((await keeper.GetAsync(Token)).LastPause?.Id, (await keeper.GetAsync(Token)).LastPause?.EndedBy));
         await lab.WaitUntilSoundAsync();
     }
@@ -275,7 +275,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
     private int LeftToStreams(string name) =>
         File.ReadLines(lab.Info.Processes.Single(p => p.Name == name).LogFile)
-            .Count(line => line.Contains("Streams that go on here", StringComparison.Ordinal));
+            .Count(line => line.Contains("\"EventId\":5020,", StringComparison.Ordinal));
 
     /// <summary>Whether a process came to work; false when it has ended.</summary>
     private async Task<bool> AnswersOrEndsAsync(string node, ProcessIdentity process)

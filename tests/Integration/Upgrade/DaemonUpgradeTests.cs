@@ -103,14 +103,14 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
             await File.WriteAllTextAsync(lab.Info.ConfigFile, "[nonsense", Token);
             var rehearsal = await lab.Cluster.RehearseDaemonAsync(agent, Token);
             Assert.False(rehearsal.Succeeded);
-            Assert.Contains("ended with", rehearsal.Detail, StringComparison.Ordinal);
+            Assert.Contains("exited with code", rehearsal.Detail, StringComparison.Ordinal);
 
             // And of an upgrade nothing is begun.
             var request = new DaemonUpgradeRequest { Names = [agent.Name], Actor = "ann@test" };
             var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
             Assert.Equal(OperationOutcome.RolledBack, report.Outcome);
             Assert.DoesNotContain(report.Steps, s => s.Name == "follow");
-            Assert.Contains("ended with", report.Error, StringComparison.Ordinal);
+            Assert.Contains("exited with code", report.Error, StringComparison.Ordinal);
         }
         finally
         {
@@ -119,7 +119,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
         Assert.True((await RunningAsync())[agent.Name].IsSameProcessAs(agent));
         Assert.Contains((await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed
-            && d.StartedBy == agent.Pid && d.Error!.Contains("ended with", StringComparison.Ordinal));
+            && d.StartedBy == agent.Pid && d.Error!.Contains("exited with code", StringComparison.Ordinal));
         await UpgradeAsync(agent.Name);
         Assert.DoesNotContain(
             (await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed);

@@ -30,7 +30,7 @@ public sealed class ReloadTests(UpgradeLab lab)
         {
             var failed = await ReloadAsync(copy, old);
             Assert.Equal(1, failed.ExitCode);
-            Assert.Contains("the new process did not take over", failed.Error, StringComparison.Ordinal);
+            Assert.Contains("the new process failed to replace", failed.Error, StringComparison.Ordinal);
             Assert.Equal(2, (await ReloadAsync(lab.Info.ConfigFile, old)).ExitCode);
         }
         finally
@@ -46,7 +46,7 @@ public sealed class ReloadTests(UpgradeLab lab)
         Assert.NotEqual(old, await ActivePidAsync());
         lab.Runs(Daemon, ProcessIdentity.Find(int.Parse(await ActivePidAsync(), CultureInfo.InvariantCulture))!.Value);
         await Poll.UntilAsync("the old process has exited", () => !Directory.Exists("/proc/" + old));
-        Assert.Contains("has no record", (await ReloadAsync(lab.Info.ConfigFile, old)).Error, StringComparison.Ordinal);
+        Assert.Contains("is not registered", (await ReloadAsync(lab.Info.ConfigFile, old)).Error, StringComparison.Ordinal);
         await lab.WaitUntilSoundAsync();
     }
 

@@ -37,7 +37,7 @@ public class UpgradeLab : ClusterLab
         List<TimeSpan> gaps = [];
         DateTimeOffset? stopped = null;
         foreach (var line in File.ReadLines(Info.Processes.Single(p => p.Name == name).LogFile)
-            .Where(line => line.Contains("Accepts ", StringComparison.Ordinal)))
+            .Where(line => line.Contains("accepting connections", StringComparison.OrdinalIgnoreCase)))
         {
             var entry = JsonElement.Parse(line);
             var at = entry.GetProperty("Timestamp").GetDateTimeOffset();

@@ -45,7 +45,7 @@ public sealed class HandedStateTests
         var known = HandedState.Empty.ToSnapshot();
         var newer = Assert.Throws<HandoffRefusedException>(() => HandedState.Read(known with { Version = known.Version + 1 }, "9.0"));
 
-        Assert.Contains("9.0 (form 2, this one reads 1)", newer.Message, StringComparison.Ordinal);
+        Assert.Contains("9.0 (format 2; this version reads up to format 1)", newer.Message, StringComparison.Ordinal);
         Assert.Contains(
             "none", Assert.Throws<HandoffRefusedException>(() => HandedState.Read(null, null)).Message, StringComparison.Ordinal);
         Assert.Contains(

@@ -44,6 +44,6 @@ public sealed class JournalTests
 
         Assert.Equal(line, StatusLine.Of(server, Config, isSuspended: false, storeAnswers: true));
         Assert.Equal(
-            line + "; out of service; etcd does not answer", StatusLine.Of(server, Config, isSuspended: true, storeAnswers: false));
+            line + "; out of service; etcd is not responding", StatusLine.Of(server, Config, isSuspended: true, storeAnswers: false));
     }
 }
