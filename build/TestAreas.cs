@@ -25,7 +25,7 @@ static class TestAreas
         ["src/PgCluster.Adapters/Peers/"] = ["Failover"],
         ["src/PgCluster.Adapters/Process/"] = ["Process", "Postgres", "Leadership"],
         ["src/PgCluster.Agent/"] = ["Failover", "Upgrade"],
-        ["src/PgCluster.Agent/Commands/"] = ["Failover"],
+        ["src/PgCluster.Agent/Commands/"] = ["Commands", "Failover"],
         ["src/PgCluster.Client/"] = ["Client", "Failover"],
         ["src/PgCluster.Client/Hosts/"] = ["Hosts", "Install"],
         ["src/PgCluster.Cmdlets/"] = ["Module"],

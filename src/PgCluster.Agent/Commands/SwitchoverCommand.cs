@@ -16,7 +16,7 @@ internal static class SwitchoverCommand
     private static readonly Option<TimeSpan?> _lockTimeout = Limit(
         "--lock-timeout", "How long to wait for running write transactions at the cutover.");
     private static readonly Option<TimeSpan?> _leaderTimeout = Limit(
-        "--leader-timeout", "How long the application's instances wait for a silent move before they cancel it.");
+        "--leader-timeout", "How long the application's instances wait for a heartbeat before they cancel the move.");
 
     private static readonly Option<string[]> _schemas =
         new("--schema") { Description = "Include only this schema. Can be repeated. Default: all schemas.", DefaultValueFactory = _ => [] };
