@@ -82,7 +82,7 @@ public sealed partial class CommandReferenceTests
         const string Page = "packaging/man/pgcluster.1";
         var text = File.ReadAllText(SourceTree.PathOf(Page));
         var commands = string.Concat(
-            Leaves.Select(c => $".TP\n.B {Roff(c.Path + Arguments(c.Command))}\n{Roff(c.Command.Description!)}\n"));
+            Leaves.Select(c => $".TP\n.B pgcluster {Roff(c.Path + Arguments(c.Command))}\n{Roff(c.Command.Description!)}\n"));
 
         Assert.Matches(CommandsSection(), text);
         GeneratedPage.Verify(Page, CommandsSection().Replace(text, _ => commands));
@@ -100,7 +100,7 @@ public sealed partial class CommandReferenceTests
 
     static IEnumerable<string> Section(string path, Command command)
     {
-        yield return $"{(path.Contains(' ', StringComparison.Ordinal) ? "###" : "##")} {path}";
+        yield return $"{(path.Contains(' ', StringComparison.Ordinal) ? "###" : "##")} `{path}`";
         if (path != command.Name && CommandTree.Root.Subcommands.Any(c => c.Description == command.Description))
         {
             yield return $"The same as [`{command.Name}`](#{command.Name}).";
