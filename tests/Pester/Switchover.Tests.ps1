@@ -90,7 +90,7 @@ Describe 'A switchover' -Tag Cluster {
         $status.Engine | Should -Be 'Changelog'
         $status.Options.Stop | Should -Be 'ReadOnly'
         $status.Options.Verify | Should -Be 'Full'
-        ($status | Out-String) | Should -Match 'In charge'
+        ($status | Out-String) | Should -Match 'State +Active'
     }
 
     It 'is tested: every check with its evidence, and none against it' {

@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Simulation.Cluster;
 
 /// <summary>
 /// The guard of one boot. It is the host's first process, so after a freeze of the host it acts before PostgreSQL continues. A real
-/// guard races with PostgreSQL then: see "Limits of the guard" in docs/explanation/leader-election.md.
+/// guard races with PostgreSQL then: see "Limits of the software watchdog" in docs/explanation/leader-election.md.
 /// </summary>
 internal sealed class SimulatedGuard : ILeaderGuard
 {
