@@ -47,9 +47,10 @@ public sealed class HandedStateTests
 
         Assert.Contains("9.0 (format 2; this version reads up to format 1)", newer.Message, StringComparison.Ordinal);
         Assert.Contains(
-            "no state was sent", Assert.Throws<HandoffRefusedException>(() => HandedState.Read(null, null)).Message, StringComparison.Ordinal);
+            "no state was sent", Assert.Throws<HandoffRefusedException>(() => HandedState.Read(null, null)).Message,
+            StringComparison.Ordinal);
         Assert.Contains(
-            "cannot be read",
+            "could not read",
             Assert.Throws<HandoffRefusedException>(() => HandedState.Read(new StateSnapshot(1, "{"u8.ToArray()), "1.0")).Message,
             StringComparison.Ordinal);
     }
