@@ -53,6 +53,7 @@ public sealed partial class NameTests
     [InlineData("```toml\nhttp = \"10.0.0.1:9000\"\n```", "9000")]
     [InlineData("`failover.pause_timeout` in `cluster.toml`, `PGCLUSTER_ETCD_TIMEOUT`, `PGCLUSTER_CONFIG_FILE`, `-Force`", null)]
     [InlineData("`Get-PgClusterNode -Verbose | Sort-Object -Descending`, `Invoke-PgFailover -Target (Get-Thing -Odd) -WhatIf`", null)]
+    [InlineData("Run Connect-PgCluster first, or use -Name.", null)]
     [InlineData("The role pgcluster runs `pgcluster nodes --json | jq --raw-output` and `pgcluster guard`.", null)]
     [InlineData("`pgcluster_primary`, `pgcluster_health_*`, the slot `pgcluster_pg02`, `pgcluster_switchover`, event 2091, :8433", null)]
     public void An_unknown_name_is_found(string markdown, string? unknown) =>
@@ -211,7 +212,8 @@ public sealed partial class NameTests
         \b(?<name>[A-Z][a-z]+-Pg[A-Z]\w*)\b(?!\*|\.ps1)
         (?:
             (?:[ ]+(?!(?:or|and|with|without|but|then|needs|requires)\b|-|[A-Z][a-z]+-[A-Z])
-                (?>(?:'[^'\n]*'|"[^"\n]*"|@?\([^()\n]*\)|@?\{[^{}\n]*\}|[\w$@:=/*\\-]|\.(?=[\w/])|,[ ]?(?![ -]|[A-Z][a-z]+-))+)
+                (?>(?:'[^'\n]*'|"[^"\n]*"|@?\([^()\n]*\)|@?\{[^{}\n]*\}|[\w$@:=/*\\-]|\.(?=[\w/])
+                    |,[ ]?(?![ -]|[A-Z][a-z]+-|(?:or|and|then)\b))+)
             ){0,2}
             (?:[ ]+`\n)?[ ]+-(?<parameter>[A-Z]\w*)(?::\$\w+)?
         )*
