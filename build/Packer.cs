@@ -69,7 +69,8 @@ sealed partial class Packer(Repository repository, TextWriter log)
         if (File.Exists(Path.Combine(staged, "System.Management.Automation.dll")))
         {
             throw new BuildException(
-                "the output of PgCluster.Cmdlets contains System.Management.Automation.dll; PowerShellStandard.Library must be compile-only");
+                "the output of PgCluster.Cmdlets contains System.Management.Automation.dll; "
+                    + "PowerShellStandard.Library must be compile-only");
         }
     }
 

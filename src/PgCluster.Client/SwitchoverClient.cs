@@ -108,7 +108,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
                     Engine = options.Engine == SwitchoverEngine.Auto ? before.Engine : options.Engine,
                     TargetId = before.TargetId
                 };
-                if (definition.GoesOnWith(before) && await _away.LeadsToTargetAsync(before, cancellationToken))
+                if (definition.CanResumeFrom(before) && await _away.HasSameTargetAsync(before, cancellationToken))
                 {
                     return await SwitchoverObjects.DefineAsync(source, row.RunId, definition.ToJson(), cancellationToken);
                 }
@@ -326,7 +326,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         try
         {
             var source = await _away.ReadSourceAsync(cancellationToken);
-            return _away.InterruptedIn(source) is { } run && await _away.LeadsToTargetAsync(run, cancellationToken) ? run : null;
+            return _away.InterruptedIn(source) is { } run && await _away.HasSameTargetAsync(run, cancellationToken) ? run : null;
         }
         catch (PgClusterException)
         {
@@ -371,10 +371,10 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         {
             // Its engine could be chosen then; what it has copied is not given up for the other one.
             var asBefore = options with { Engine = interrupted.Engine };
-            options = new SwitchoverDefinition(asBefore, interrupted.Engine).GoesOnWith(interrupted) ? asBefore : options;
+            options = new SwitchoverDefinition(asBefore, interrupted.Engine).CanResumeFrom(interrupted) ? asBefore : options;
         }
 
-        facts = facts with { Resumes = new SwitchoverDefinition(options, options.Engine).GoesOnWith(interrupted) };
+        facts = facts with { Resumes = new SwitchoverDefinition(options, options.Engine).CanResumeFrom(interrupted) };
         var assessment = SwitchoverPreflight.Assess(facts, options);
         PreflightCheck[] tried = assessment.Ready && !(facts.Resumes && options.CopySchema)
             ? [await SchemaTrial.RunAsync(_away.Databases, options, _time, cancellationToken)]

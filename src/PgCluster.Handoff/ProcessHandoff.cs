@@ -257,7 +257,7 @@ public sealed class ProcessHandoff : IAsyncDisposable
         {
             Predecessor = takeover.Owner;
             _table.Inherit(await takeover.ReceiveAsync(cancellationToken).ConfigureAwait(false));
-            _watched = WatchAsync(takeover, takeover.NextWord);
+            _watched = WatchAsync(takeover, takeover.NextMessage);
         }
     }
 
@@ -421,7 +421,7 @@ public sealed class ProcessHandoff : IAsyncDisposable
             HandoffLog.SteppedDown(_options.Logger, successor.Id);
             CloseRequests();
             using var last = LastWord();
-            await transfer.SayStepDownAsync(last.Token).ConfigureAwait(false);
+            await transfer.SendStepDownAsync(last.Token).ConfigureAwait(false);
         }
         finally
         {

@@ -30,7 +30,7 @@ internal sealed class Takeover : IDisposable
     /// <summary>
     /// What the owner says next after the descriptors; null when it has gone away. It speaks unasked only to say that it is over.
     /// </summary>
-    public Task<HandoffMessage?> NextWord { get; private set; } = Task.FromResult<HandoffMessage?>(null);
+    public Task<HandoffMessage?> NextMessage { get; private set; } = Task.FromResult<HandoffMessage?>(null);
 
     /// <summary>Finds the owner and is welcomed by it; null when nobody owns. Only under the lock of the directory.</summary>
     /// <exception cref="HandoffException">NotTrusted, Protocol, Refused, StateRefused, OwnerLost, DirectoryUnusable.</exception>
@@ -98,7 +98,7 @@ internal sealed class Takeover : IDisposable
             throw;
         }
 
-        NextWord = _channel.ReceiveAsync(_closed.Token);
+        NextMessage = _channel.ReceiveAsync(_closed.Token);
         HandoffLog.DescriptorsReceived(_options.Logger, received.Count, Owner.Id);
         return received;
     }
@@ -143,7 +143,7 @@ internal sealed class Takeover : IDisposable
 
         var speaks = options.Protocol;
         await SayAsync(
-            channel, new HandoffMessage.Hello(options.Id, speaks.Lowest, speaks.Highest, VersionToSay(options, speaks.Highest)),
+            channel, new HandoffMessage.Hello(options.Id, speaks.Lowest, speaks.Highest, VersionToSend(options, speaks.Highest)),
             cancellationToken)
             .ConfigureAwait(false);
         HandoffLog.HelloSent(options.Logger, owner);
@@ -170,7 +170,7 @@ internal sealed class Takeover : IDisposable
     }
 
     /// <summary>What a process says of its application to one that may know nothing of it.</summary>
-    internal static string? VersionToSay(HandoffOptions options, uint protocol) =>
+    internal static string? VersionToSend(HandoffOptions options, uint protocol) =>
         protocol >= ProtocolVersions.WithState ? options.ApplicationVersion : null;
 
     /// <summary>
@@ -220,7 +220,7 @@ internal sealed class Takeover : IDisposable
             await SayAsync(_channel, new HandoffMessage.Accepted(), cancellationToken).ConfigureAwait(false);
             if (moment == StateMoment.Final)
             {
-                NextWord = _channel.ReceiveAsync(_closed.Token);
+                NextMessage = _channel.ReceiveAsync(_closed.Token);
             }
         }
     }
@@ -256,7 +256,7 @@ internal sealed class Takeover : IDisposable
     }
 
     private async Task<HandoffMessage> HearAsync(CancellationToken cancellationToken) =>
-        await NextWord.WaitAsync(cancellationToken).ConfigureAwait(false) ?? throw Lost();
+        await NextMessage.WaitAsync(cancellationToken).ConfigureAwait(false) ?? throw Lost();
 
     private HandoffException Lost() =>
         new(HandoffError.OwnerLost, $"the active process '{Owner.Id}' exited or timed out before it stepped down");

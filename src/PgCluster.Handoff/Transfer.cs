@@ -20,7 +20,7 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
         await channel.SendAsync(
             new HandoffMessage.Welcome(
                 options.Id, successor.ProtocolVersion, [.. descriptors.Select(d => d.Info)],
-                Takeover.VersionToSay(options, successor.ProtocolVersion)),
+                Takeover.VersionToSend(options, successor.ProtocolVersion)),
             cancellationToken).ConfigureAwait(false);
         HandoffLog.WelcomeSent(options.Logger, successor.Id);
         await OfferStateAsync(StateMoment.Preview, cancellationToken).ConfigureAwait(false);
@@ -40,7 +40,7 @@ internal sealed class Transfer(HandoffOptions options, HandoffChannel channel, H
     }
 
     /// <summary>Tells the successor that it is the owner. Whether it hears it or not, this process is none any more.</summary>
-    public async Task SayStepDownAsync(CancellationToken cancellationToken)
+    public async Task SendStepDownAsync(CancellationToken cancellationToken)
     {
         try
         {

@@ -75,7 +75,7 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         if (!OperatingSystem.IsWindows())
         {
             // The base directory itself is where root has said.
-            using var rights = FileRights.At(path, path == Root ? null : Account);
+            using var rights = FileSystemIdentity.At(path, path == Root ? null : Account);
             Directory.CreateDirectory(path, Shared);
             Account?.Own(path);
         }
@@ -93,7 +93,7 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         {
             try
             {
-                using var rights = FileRights.Of(Account);
+                using var rights = FileSystemIdentity.Of(Account);
                 return new FileStream(
                     Path.Combine(Root, name), FileMode.OpenOrCreate, Account is null ? FileAccess.ReadWrite : FileAccess.Read,
                     FileShare.None);

@@ -41,22 +41,22 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     /// <summary>
     /// Starts the clock of one call. What is kept back finds out, when it fails, whether the quorum is gone or the store.
     /// </summary>
-    public RequestBudget StartBudget(CancellationToken cancellationToken) =>
+    public RequestDeadline StartBudget(CancellationToken cancellationToken) =>
         new(Options.Timeout - Options.TryTimeout, Options.TryTimeout, _endpoints.Length, Time, cancellationToken);
 
     /// <summary>Reads keys.</summary>
     /// <exception cref="PgClusterException">As <see cref="CallAsync"/>.</exception>
-    public Task<RangeResponse> ReadAsync(RangeRequest request, RequestBudget budget) =>
+    public Task<RangeResponse> ReadAsync(RangeRequest request, RequestDeadline budget) =>
         CallAsync((member, call) => member.Keys.RangeAsync(request, call), budget);
 
     /// <summary>Does a transaction that may be done twice.</summary>
     /// <exception cref="PgClusterException">As <see cref="CallAsync"/>.</exception>
-    public Task<TxnResponse> CommitAsync(TxnRequest request, RequestBudget budget) =>
+    public Task<TxnResponse> CommitAsync(TxnRequest request, RequestDeadline budget) =>
         CallAsync((member, call) => member.Keys.TxnAsync(request, call), budget);
 
     /// <summary>Calls until somebody answers. Only for calls that may be done twice.</summary>
     /// <exception cref="PgClusterException">Nobody answered in time, or the answer was no.</exception>
-    public async Task<T> CallAsync<T>(Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, RequestBudget budget)
+    public async Task<T> CallAsync<T>(Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, RequestDeadline budget)
         where T : class
     {
         while (true)
@@ -72,7 +72,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     /// Calls one member once. Null when it did not answer: what was asked for may be done or not, and another try is in order.
     /// </summary>
     /// <exception cref="PgClusterException">The time is over, or the answer was no.</exception>
-    public async Task<T?> TryAsync<T>(Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, RequestBudget budget)
+    public async Task<T?> TryAsync<T>(Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, RequestDeadline budget)
         where T : class
     {
         var token = await GetTokenAsync(budget);
@@ -118,7 +118,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     }
 
     /// <summary>The error for a call that nobody answered in time.</summary>
-    public async Task<PgClusterException> NoAnswerAsync(RequestBudget budget)
+    public async Task<PgClusterException> NoAnswerAsync(RequestDeadline budget)
     {
         var answers = await Task.WhenAll(_endpoints.Select(AskAsync));
         var answering = answers.Count(answer => answer.Leader is not null);
@@ -187,7 +187,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     }
 
     private async Task<T?> TryAsync<T>(
-        Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, string? token, bool authenticates, RequestBudget budget)
+        Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, string? token, bool authenticates, RequestDeadline budget)
         where T : class
     {
         budget.Caller.ThrowIfCancellationRequested();
@@ -236,7 +236,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         }
     }
 
-    private async Task<string?> GetTokenAsync(RequestBudget budget)
+    private async Task<string?> GetTokenAsync(RequestDeadline budget)
     {
         if (Options.User is null || _token is not null)
         {
@@ -254,7 +254,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         }
     }
 
-    private async Task<string> AuthenticateAsync(RequestBudget budget)
+    private async Task<string> AuthenticateAsync(RequestDeadline budget)
     {
         var request = new AuthenticateRequest { Name = Options.User, Password = Options.Password };
         while (true)

@@ -96,6 +96,6 @@ internal sealed class EtcdEndpoint : IDisposable
             // Any answer proves life.
         }
 
-        await Task.Delay(_time.OnBeat(_interval), _time);
+        await Task.Delay(_time.AlignToTick(_interval), _time);
     }
 }

@@ -139,7 +139,7 @@ internal sealed class EtcdLease : IStoreLease
                 var due = (_timeToLive / RenewalsInALife) - _client.Time.GetElapsedTime(_renewedAt);
                 if (due > TimeSpan.Zero && failures == 0 && !suspected)
                 {
-                    await Task.Delay(_client.Time.OnBeat(due), _client.Time, running.Token);
+                    await Task.Delay(_client.Time.AlignToTick(due), _client.Time, running.Token);
                 }
 
                 var endpoint = stream?.Endpoint ?? _client.Current;

@@ -54,7 +54,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
         IReadOnlyList<StoreOperation> operations,
         IReadOnlyList<StoreCondition> conditions,
         Func<KeySnapshot, bool> wanted,
-        RequestBudget budget)
+        RequestDeadline budget)
     {
         string[] keys = [.. operations.Select(operation => operation.Key).Concat(conditions.Select(condition => condition.Key)).Distinct()];
 
@@ -113,7 +113,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
         }
     }
 
-    private async Task<KeySnapshot> ReadAsync(string[] keys, RequestBudget budget)
+    private async Task<KeySnapshot> ReadAsync(string[] keys, RequestDeadline budget)
     {
         var request = new TxnRequest();
         request.Success.Add(keys.Select(ToRange));

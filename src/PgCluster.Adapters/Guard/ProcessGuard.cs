@@ -9,7 +9,7 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>The agent's side of the software watchdog: starts the process if it is not running, and writes its deadline.</summary>
-internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
+internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
 {
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(5);
@@ -20,13 +20,15 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _gate = new(1, 1);
-    private readonly GuardFile _opened;
-    private volatile GuardFile _file;
+    private readonly SoftwareWatchdogFile _opened;
+    private volatile SoftwareWatchdogFile _file;
     private string _path;
     private bool _watchdogRequired;
 
     /// <summary>Opens the shared file of a data directory. Does not start the process.</summary>
-    /// <param name="command">The program that runs <see cref="GuardLoop"/>, and the arguments that precede the data directory.</param>
+    /// <param name="command">
+    /// The program that runs <see cref="SoftwareWatchdogLoop"/>, and the arguments that precede the data directory.
+    /// </param>
     /// <param name="logFile">The log file of the software watchdog.</param>
     /// <param name="time">The clock for waits.</param>
     /// <param name="runtimeDirectory">The directory of the shared file; empty to put it next to the data directory.</param>
@@ -40,7 +42,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         _logFile = logFile;
         _time = time;
         _logger = logger;
-        _path = GuardFile.PathOf(dataDirectory, runtimeDirectory);
+        _path = SoftwareWatchdogFile.PathOf(dataDirectory, runtimeDirectory);
         try
         {
             if (runtimeDirectory.Length > 0)
@@ -48,7 +50,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
                 PrivateDirectory.Create(runtimeDirectory, null);
             }
 
-            _file = _opened = GuardFile.Open(_path);
+            _file = _opened = SoftwareWatchdogFile.Open(_path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -129,7 +131,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
             var command = new ProgramCommand(_command[0], [.. _command.Skip(1), _dataDirectory])
             {
                 WorkingDirectory = "/",
-                Environment = new Dictionary<string, string?> { [GuardLoop.FileVariable] = _path },
+                Environment = new Dictionary<string, string?> { [SoftwareWatchdogLoop.FileVariable] = _path },
             };
             using var process = await DetachedProcess.StartAsync(command, _logFile, cancellationToken);
             var began = _time.GetTimestamp();
@@ -160,7 +162,8 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
     /// </summary>
     private bool AdoptLegacyGuard()
     {
-        if (_path == GuardFile.PathOf(_dataDirectory) || GuardFile.OpenLegacyIfInUse(_dataDirectory) is not { } legacy)
+        if (_path == SoftwareWatchdogFile.PathOf(_dataDirectory)
+            || SoftwareWatchdogFile.OpenLegacyIfInUse(_dataDirectory) is not { } legacy)
         {
             return false;
         }
@@ -171,7 +174,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
                 (_file.WatchdogMargin, _file.WatchdogLimit, _file.WatchdogDevice);
         }
 
-        (_file, _path) = (legacy, GuardFile.PathOf(_dataDirectory));
+        (_file, _path) = (legacy, SoftwareWatchdogFile.PathOf(_dataDirectory));
         _opened.Deadline = 0;
         return true;
     }

@@ -26,7 +26,7 @@ internal sealed class WatchdogFeed(IWatchdogDevice device, TextWriter log) : IDi
     /// <summary>Runs one iteration: opens, feeds or closes the device, and records in the file whether it is usable.</summary>
     /// <param name="file">The shared file with the agent's settings and deadline.</param>
     /// <param name="now">The <see cref="Process.BootClock"/> time, in nanoseconds.</param>
-    public void Turn(GuardFile file, long now)
+    public void Turn(SoftwareWatchdogFile file, long now)
     {
         var path = file.WatchdogDevice;
         if (path.Length == 0)
@@ -76,7 +76,7 @@ internal sealed class WatchdogFeed(IWatchdogDevice device, TextWriter log) : IDi
 
     private static long Nanoseconds(TimeSpan time) => time.Ticks * 100;
 
-    private void Use(GuardFile file, string path)
+    private void Use(SoftwareWatchdogFile file, string path)
     {
         _timeout = device.Open(path, Timeout);
         _isOpen = true;

@@ -29,7 +29,7 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
             await FindChangesAsync(OsAccount.Find("postgres")!, cancellationToken);
         }
 
-        return MakePlan(
+        return CreatePlan(
             judged,
             () => _changes.ForEach(change => Step(change.Name, change.Text, [host.Node.Name], StepTimeout, async token =>
             {

@@ -89,7 +89,7 @@ internal sealed partial class PacemakerTools : IPacemaker
 
     public bool HasLockFile(string temporaryDirectory) => File.Exists(Path.Combine(temporaryDirectory, LockFile));
 
-    public void MakeLockFile(string temporaryDirectory) =>
+    public void CreateLockFile(string temporaryDirectory) =>
         Change(temporaryDirectory, "create", path => DurableFile.Write(path, "", UnixFileMode.UserRead | UnixFileMode.UserWrite));
 
     public void RemoveLockFile(string temporaryDirectory) => Change(temporaryDirectory, "remove", File.Delete);

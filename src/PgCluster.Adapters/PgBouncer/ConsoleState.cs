@@ -37,7 +37,7 @@ internal static class ConsoleState
     /// paused changes nothing and fails with an error that names it. Versions before 1.23 are not asked: they have no such wait, and RESUME
     /// would cancel their shutdown. The caller must ensure that it is not pausing at the same time.
     /// </summary>
-    public static async Task<bool> IsEndingAsync(WireConnection console, CancellationToken cancellationToken) =>
+    public static async Task<bool> IsShuttingDownAsync(WireConnection console, CancellationToken cancellationToken) =>
         WaitsForClients(console.Version)
         && !await IsPausedAsync(console, cancellationToken)
         && (await console.QueryAsync("RESUME", cancellationToken)).Error?.Message.Contains(Ending, StringComparison.Ordinal) == true;

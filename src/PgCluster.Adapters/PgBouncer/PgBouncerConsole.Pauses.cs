@@ -59,7 +59,7 @@ internal sealed partial class PgBouncerConsole
     }
 
     /// <summary>Waits until the connections for a pause are open and PgBouncer has no server login in progress.</summary>
-    public async Task UntilNoLoginAsync(CancellationToken cancellationToken)
+    public async Task WaitForServerLoginsAsync(CancellationToken cancellationToken)
     {
         if (_prepared is null)
         {
@@ -96,7 +96,7 @@ internal sealed partial class PgBouncerConsole
 
             // Open every connection that the pause and the resume need before any client has to wait.
             await using var connections = await ConnectPauseAsync(source.Token);
-            if (await ConsoleState.IsEndingAsync(connections.Global, source.Token))
+            if (await ConsoleState.IsShuttingDownAsync(connections.Global, source.Token))
             {
                 _isEnding = true;
                 throw new IOException("PgBouncer is shutting down and could not be resumed after a pause");

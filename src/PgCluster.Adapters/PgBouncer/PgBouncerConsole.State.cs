@@ -15,7 +15,7 @@ internal sealed partial class PgBouncerConsole
     private bool _wasClosedByUs;
     private bool _isEnding;
 
-    public async Task<PoolerSight> LookAsync(CancellationToken cancellationToken)
+    public async Task<PoolerConsoleState> LookAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -27,7 +27,7 @@ internal sealed partial class PgBouncerConsole
             {
                 try
                 {
-                    _isEnding = await ConsoleState.IsEndingAsync(console, cancellationToken);
+                    _isEnding = await ConsoleState.IsShuttingDownAsync(console, cancellationToken);
                 }
                 finally
                 {
@@ -39,7 +39,7 @@ internal sealed partial class PgBouncerConsole
         }
         catch (Exception exception) when (exception is IOException or ServerErrorException)
         {
-            return _isEnding ? PoolerSight.Ending : throw Unreachable("SHOW CONFIG", exception, "");
+            return _isEnding ? PoolerConsoleState.Ending : throw Unreachable("SHOW CONFIG", exception, "");
         }
         finally
         {
@@ -50,7 +50,7 @@ internal sealed partial class PgBouncerConsole
         }
     }
 
-    private async Task<PoolerSight> ReadStateAsync(WireConnection console, CancellationToken cancellationToken)
+    private async Task<PoolerConsoleState> ReadStateAsync(WireConnection console, CancellationToken cancellationToken)
     {
         string[] queries = ["SHOW CONFIG", "SHOW DATABASES", "SHOW POOLS", "SHOW SERVERS"];
         var answers = await console.QueryAllAsync(queries, cancellationToken);
@@ -61,7 +61,7 @@ internal sealed partial class PgBouncerConsole
 
         var setup = new PoolerSetup(console.Version, ConsoleRows.Settings(answers[0]));
         var counts = ConsoleRows.Counts(answers[2], setup);
-        return new PoolerSight(ConsoleRows.Databases(answers[1]), counts)
+        return new PoolerConsoleState(ConsoleRows.Databases(answers[1]), counts)
         {
             // Before 1.19 this query writes an error to PgBouncer's log, so it is sent only when there is a sign of a pause.
             IsPaused = (ConsoleState.HasShowState(console)

@@ -36,11 +36,11 @@ internal static class PgBouncerFileCheck
         _ when !Sections.Contains(entry.Section) => $"{entry.Place}: PgBouncer has no section [{entry.Section}]",
         { Section: "pgbouncer" } when running is not null && !running.Settings.ContainsKey(entry.Name) =>
             $"{entry.Place}: PgBouncer {running.Version} has no setting {entry.Name}",
-        { Section: "databases" } => MistakeInDatabase(entry, primary, running),
+        { Section: "databases" } => FindDatabaseError(entry, primary, running),
         _ => null,
     };
 
-    private static string? MistakeInDatabase(PgBouncerEntry entry, PrimaryAddress primary, PoolerSetup? running)
+    private static string? FindDatabaseError(PgBouncerEntry entry, PrimaryAddress primary, PoolerSetup? running)
     {
         if (entry.Parameters() is not { } parameters)
         {

@@ -104,7 +104,7 @@ internal sealed partial class PgBouncerRestart
     {
         await using var disposal = console;
         var mark = Guid.NewGuid().ToString("n");
-        var successor = Successor(old, mark) with { Arguments = PgBouncerArguments.WithoutTakeover(old.Arguments) };
+        var successor = Successor(old, mark) with { Arguments = PgBouncerArguments.WithoutOnlineRestart(old.Arguments) };
         var output = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
         var dropped = await DrainAsync(console, drop);
         await process.WaitForExitAsync(time, CancellationToken.None);

@@ -62,7 +62,7 @@ internal sealed partial class PgBouncerRestart(
     /// <exception cref="PgClusterException">
     /// As <see cref="PlanAsync"/>; also <see cref="Reason.PreflightFailed"/> when clients are waiting the whole time.
     /// </exception>
-    public async Task WaitUntilCalmAsync(bool mayDrop, CancellationToken cancellationToken)
+    public async Task WaitUntilNoClientWaitsAsync(bool mayDrop, CancellationToken cancellationToken)
     {
         await using var console = await OpenAsync(cancellationToken);
         var began = time.GetTimestamp();
@@ -139,7 +139,7 @@ internal sealed partial class PgBouncerRestart(
 
     /// <summary>The file for the new process's output until it opens its own log: the file that the old process wrote to.</summary>
     private static string LogOf(PoolerSnapshot snapshot, PoolerProcess old) => old.ErrorFile is not ("" or "/dev/null") ? old.ErrorFile
-        : PgBouncerArguments.AreOfDaemon(old.Arguments) && LogFileOf(snapshot, old) is { Length: > 0 } own ? own
+        : PgBouncerArguments.RunInBackground(old.Arguments) && LogFileOf(snapshot, old) is { Length: > 0 } own ? own
         : "/dev/null";
 
     private static string LogFileOf(PoolerSnapshot snapshot, PoolerProcess old) =>
@@ -157,7 +157,7 @@ internal sealed partial class PgBouncerRestart(
         }
 
         environment[Marker] = mark;
-        return new ProgramCommand(old.Program, PgBouncerArguments.ForSuccessor(old.Arguments))
+        return new ProgramCommand(old.Program, PgBouncerArguments.ForOnlineRestart(old.Arguments))
         {
             Account = old.UserId == OsAccount.CurrentUserId
                 ? null
@@ -208,11 +208,11 @@ internal sealed partial class PgBouncerRestart(
         {
             var output = await ProgramRunner.RunCheckedAsync(
                 Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietTimeout, time, cancellationToken);
-            return PoolerRestartRule.HasTakeover(
+            return PoolerRestartRule.SupportsOnlineRestart(
                 console.Version,
                 output.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).FirstOrDefault(word => char.IsAsciiDigit(word[0]), ""));
         }
-        catch (PgClusterException) when (PoolerRestartRule.HasTakeover(console.Version))
+        catch (PgClusterException) when (PoolerRestartRule.SupportsOnlineRestart(console.Version))
         {
             // A restart with -R detects a broken executable and can be rolled back.
             return true;

@@ -24,7 +24,7 @@ internal static class AgentRights
     /// True for a row s of pg_stat_activity whose session this role may end. Only a superuser ends another one's, and a statement that
     /// tries all the same fails as a whole: nobody else's session would end either.
     /// </summary>
-    internal const string MayEnd = """
+    internal const string MayTerminate = """
         (current_setting('is_superuser') = 'on' OR EXISTS (SELECT FROM pg_roles a WHERE a.oid = s.usesysid AND NOT a.rolsuper
           AND (pg_has_role('pg_signal_backend', 'USAGE') OR pg_has_role(a.oid, 'USAGE'))))
         """;

@@ -56,7 +56,7 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
     /// <returns>How many files it queued, and the WAL that this node lacks.</returns>
     internal (int Queued, string? Gap) Inherit(int timeline, Lsn received)
     {
-        var (position, history) = (ReadPosition(), OwnWal.ReadHistory(_wal, timeline));
+        var (position, history) = (ReadPosition(), LocalWal.ReadHistory(_wal, timeline));
         var (from, end) = (position ?? Lsn.Zero, SegmentOf(received));
 
         // At a timeline switch, only the newer timeline has the complete segment.
@@ -110,7 +110,7 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
     /// <summary>Lets the archiver skip a file. PostgreSQL never removes a segment that has no mark.</summary>
     internal void SetAside(string name)
     {
-        using var rights = FileRights.Of(owner);
+        using var rights = FileSystemIdentity.Of(owner);
         File.Delete(Mark(name, Ready));
     }
 
@@ -124,7 +124,7 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
 
     private void Rename(string name, string from, string to)
     {
-        using var rights = FileRights.Of(owner);
+        using var rights = FileSystemIdentity.Of(owner);
         try
         {
             File.Move(Mark(name, from), Mark(name, to), overwrite: true);

@@ -5,23 +5,23 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="CopyPlace"/> says where it lies
-/// meanwhile, <see cref="CopySwap"/> puts it in place.
+/// A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="BackupLocation"/> says where it lies
+/// meanwhile, <see cref="BackupSwap"/> puts it in place.
 /// </summary>
 internal sealed class BaseBackup(
     string dataDirectory, RewindWork rewind, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
 {
-    private readonly CopyPlace _data = CopyPlace.OfData(dataDirectory);
-    private List<CopyPlace> _places = [];
+    private readonly BackupLocation _data = BackupLocation.OfData(dataDirectory);
+    private List<BackupLocation> _places = [];
 
     /// <summary>Keeps the WAL between the backup and the first streaming.</summary>
     private string[] Slot => link.Upstream.Slot is { Length: > 0 } slot ? ["--slot=" + slot] : [];
 
     /// <summary>Where the node's own configuration lies while it is copied.</summary>
-    internal static string OwnFiles(CopyPlace data) => Path.Combine(data.Work, "own");
+    internal static string OwnFiles(BackupLocation data) => Path.Combine(data.Work, "own");
 
     /// <summary>Removes what was replaced and not kept, and whatever earlier tries left.</summary>
-    internal static void RemoveLeftovers(IEnumerable<CopyPlace> places)
+    internal static void RemoveLeftovers(IEnumerable<BackupLocation> places)
     {
         foreach (var work in places.Select(place => place.Work).Where(Directory.Exists))
         {
@@ -34,7 +34,7 @@ internal sealed class BaseBackup(
     internal async Task<string> CopyAsync(Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
-        _places = CopyPlace.Find(dataDirectory, tablespaces);
+        _places = BackupLocation.Find(dataDirectory, tablespaces);
         if (CopyObstacle.Of(_places) is { } obstacle)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"cannot reinitialize the node from {link.Upstream.Name}: {obstacle}");
@@ -69,9 +69,9 @@ internal sealed class BaseBackup(
             throw;
         }
 
-        string ArgumentOf(CopyPlace place) => place.IsTablespace
+        string ArgumentOf(BackupLocation place) => place.IsTablespace
             ? $"--tablespace-mapping={Escape(tablespaces.Single(theirs => theirs.Link == place.Link).Location)}={Escape(place.Copy)}"
-            : (place.Link == CopyPlace.Wal ? "--waldir=" : "--pgdata=") + place.Copy;
+            : (place.Link == BackupLocation.Wal ? "--waldir=" : "--pgdata=") + place.Copy;
 
         static string Escape(string path) => path.Replace("=", "\\=", StringComparison.Ordinal);
     }
@@ -89,10 +89,10 @@ internal sealed class BaseBackup(
 
         if (_data.Stays)
         {
-            new CopySwap(_data, owner).AdoptMode();
+            new BackupSwap(_data, owner).AdoptMode();
         }
 
-        new CopySwap(_data, owner)
+        new BackupSwap(_data, owner)
             .Run([.. _places.SelectMany(place => place.Out(OldOf(place))), .. Enumerable.Reverse(_places).SelectMany(place => place.In())]);
         rewind.Remove();
         if (kept is null)
@@ -104,12 +104,12 @@ internal sealed class BaseBackup(
         Relink(OldOf(_data), OldOf);
         return OldOf(_data);
 
-        string OldOf(CopyPlace place) => kept is null ? place.Old : place.Named(kept);
+        string OldOf(BackupLocation place) => kept is null ? place.Old : place.Named(kept);
     }
 
-    private void Relink(string directory, Func<CopyPlace, string?> targetOf)
+    private void Relink(string directory, Func<BackupLocation, string?> targetOf)
     {
-        using var rights = FileRights.Of(owner);
+        using var rights = FileSystemIdentity.Of(owner);
         foreach (var (path, target) in _places.Skip(1).Select(place => (Path: Path.Combine(directory, place.Link), Target: targetOf(place)))
             .Where(one => Directory.Exists(Path.GetDirectoryName(one.Path))))
         {

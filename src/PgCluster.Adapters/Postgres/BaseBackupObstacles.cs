@@ -34,7 +34,7 @@ internal sealed class BaseBackupObstacles(ServerInstance server)
 
     /// <summary>True when an empty data directory will not be started with a postgresql.conf that the base backup brings along.</summary>
     internal async Task<bool> NeedsOwnConfigurationAsync(UpstreamLink link, CancellationToken cancellationToken) =>
-        CopyPlace.OfData(server.Options.DataDirectory).IsEmpty
+        BackupLocation.OfData(server.Options.DataDirectory).IsEmpty
         && (server.Options.ConfigFile.Length > 0 || !await link.HasConfigInDataAsync(cancellationToken));
 
     /// <summary>

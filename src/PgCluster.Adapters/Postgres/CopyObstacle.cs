@@ -10,14 +10,14 @@ internal static class CopyObstacle
     /// <summary>What a node knows by itself, against a copy to it or from it.</summary>
     internal static string? OfNode(string dataDirectory)
     {
-        var lost = Path.Combine(dataDirectory, CopyPlace.LostAndFound);
+        var lost = Path.Combine(dataDirectory, BackupLocation.LostAndFound);
         return Directory.Exists(lost) && OsAccount.OwnerOf(lost) != OsAccount.OwnerOf(dataDirectory)
             ? Unreadable
-            : Of(CopyPlace.Find(dataDirectory));
+            : Of(BackupLocation.Find(dataDirectory));
     }
 
     /// <summary>What stands against a copy to these places, of which the data directory is the first.</summary>
-    internal static string? Of(IReadOnlyList<CopyPlace> places) => places
+    internal static string? Of(IReadOnlyList<BackupLocation> places) => places
         .Select(place => MountPoints.FindMissing(place.Location) is { } missing
             ? $"the file system '{missing}' is not mounted, and the base backup would be written under its mount point; mount it first"
             : place.Link.Length == 0 ? OfData(place.Location)
@@ -25,13 +25,13 @@ internal static class CopyObstacle
         .FirstOrDefault(obstacle => obstacle is not null);
 
     private static string? OfData(string data) =>
-        MountPoints.Within(data).FirstOrDefault(point => point is not ("" or CopyPlace.Wal)) is { } point
+        MountPoints.Within(data).FirstOrDefault(point => point is not ("" or BackupLocation.Wal)) is { } point
             ? $"'{point}' in the data directory is a mount point; mount that file system outside '{data}'"
             : !Directory.Exists(data) && Directory.Exists(Path.GetDirectoryName(data)) && !new OutsideFiles(data).ParentIsWritable
                 ? $"the data directory is missing, and the agent cannot create it; run install -d -o postgres -g postgres -m 700 '{data}'"
             : null;
 
-    private static string? OfLinked(CopyPlace place, string data)
+    private static string? OfLinked(BackupLocation place, string data)
     {
         var link = Path.Combine(data, place.Link);
         var what = $"the {(place.IsTablespace ? "tablespace" : "WAL")} directory '{place.Location}'";
@@ -52,7 +52,7 @@ internal static class CopyObstacle
         : null;
 
     /// <summary>A standby on its primary's host replays CREATE TABLESPACE into the primary's own directory.</summary>
-    private static string? OtherUser(CopyPlace place, string data) =>
+    private static string? OtherUser(BackupLocation place, string data) =>
         DataDirectoryProcesses.InUse()
             .FirstOrDefault(other => Posix.IsSameFile(Path.Combine(other, place.Link), place.Location) && !Posix.IsSameFile(other, data));
 }

@@ -22,7 +22,7 @@ internal sealed class DataDirectory(string node, string path) : IDataDirectory
                 return false;
             }
 
-            using var reader = new WalReader(Wal, OwnWal.ReadHistory(Wal, timeline), segmentBytes, pageBytes);
+            using var reader = new WalReader(Wal, LocalWal.ReadHistory(Wal, timeline), segmentBytes, pageBytes);
             return reader.Reaches(lsn);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)

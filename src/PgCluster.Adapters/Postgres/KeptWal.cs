@@ -52,7 +52,7 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
     /// <summary>Inside the data directory only as a last resort: the next rewind removes them there.</summary>
     private string PathPrefix() => new OutsideFiles(options.DataDirectory, options.HomeDirectory) is { HasRoom: true } outside
         ? outside.PathOf(Prefix)
-        : new CopyPlace(DataDirectoryProcesses.RealPath(options.DataDirectory), "").Named(Prefix);
+        : new BackupLocation(DataDirectoryProcesses.RealPath(options.DataDirectory), "").Named(Prefix);
 
     private void MakeRoom(string prefix, long limit)
     {
@@ -63,7 +63,7 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
             limit -= new DirectoryInfo(directory).EnumerateFiles().Sum(file => file.Length);
             if (limit < 0)
             {
-                using var rights = FileRights.At(directory, owner);
+                using var rights = FileSystemIdentity.At(directory, owner);
                 Directory.Delete(directory, recursive: true);
                 PostgresLog.KeptWalRemoved(logger, options.NodeName, directory);
             }
@@ -78,7 +78,7 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
             return;
         }
 
-        using var rights = FileRights.Of(owner);
+        using var rights = FileSystemIdentity.Of(owner);
         File.Move(from, to);
     }
 }

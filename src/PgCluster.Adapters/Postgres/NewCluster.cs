@@ -14,14 +14,14 @@ internal sealed class NewCluster
 
     private readonly string _dataDirectory;
     private readonly OsAccount? _owner;
-    private readonly CopyPlace _place;
+    private readonly BackupLocation _place;
     private readonly string _work;
 
     internal NewCluster(string dataDirectory, OsAccount? owner)
     {
         _dataDirectory = DataDirectoryProcesses.RealPath(dataDirectory);
         _owner = owner;
-        _place = CopyPlace.OfData(dataDirectory);
+        _place = BackupLocation.OfData(dataDirectory);
         _work = _place.Stays ? _place.Work : _place.Named("pgcluster-new");
     }
 
@@ -115,7 +115,7 @@ internal sealed class NewCluster
         }
     }
 
-    private CopySwap Swap => new(_place, _owner);
+    private BackupSwap Swap => new(_place, _owner);
 
     private bool IsHalfPlaced => _place.Stays && File.Exists(Mark) && Swap.IsCutShort;
 

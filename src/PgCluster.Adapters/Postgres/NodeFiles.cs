@@ -50,7 +50,7 @@ internal static class NodeFiles
     /// <summary>Puts saved files into a data directory and takes away those beside them that came from elsewhere.</summary>
     internal static void Restore(string saved, string dataDirectory, OsAccount? owner)
     {
-        using var rights = FileRights.Of(owner);
+        using var rights = FileSystemIdentity.Of(owner);
         var own = Directory.EnumerateFiles(saved, "*", SearchOption.AllDirectories).Select(path => Path.GetRelativePath(saved, path))
             .ToList();
         foreach (var foreign in TopLevel(dataDirectory).Except(own, StringComparer.Ordinal))

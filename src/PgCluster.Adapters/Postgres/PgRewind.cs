@@ -166,7 +166,7 @@ internal sealed class PgRewind(
     {
         var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken);
         var upstream = await link.ReadAsync(cancellationToken);
-        var own = OwnWal.Read(dataDirectory, control);
+        var own = LocalWal.Read(dataDirectory, control);
         var fork = own.History.ForkFrom(upstream.History)?.Lsn ?? Lsn.Zero;
         if (Directory.Exists(_work.Wal))
         {
@@ -263,7 +263,7 @@ internal sealed class PgRewind(
     private async Task CutReceivedAsync(CancellationToken cancellationToken)
     {
         var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken);
-        var own = OwnWal.Read(dataDirectory, control);
+        var own = LocalWal.Read(dataDirectory, control);
         var upstream = await link.ReadAsync(cancellationToken);
         if (own.History.ForkFrom(upstream.History) is { Lsn: { } fork } && own.End > fork)
         {

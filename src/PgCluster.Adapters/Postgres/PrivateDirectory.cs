@@ -7,7 +7,7 @@ internal static class PrivateDirectory
 {
     internal static void Create(string path, OsAccount? owner)
     {
-        using var rights = FileRights.At(path, owner);
+        using var rights = FileSystemIdentity.At(path, owner);
         if (!OperatingSystem.IsWindows())
         {
             Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
@@ -19,7 +19,7 @@ internal static class PrivateDirectory
     /// <summary>Copies a file with its permissions; on disk when this returns. A link stays one.</summary>
     internal static void CopyFile(string from, string to, OsAccount? owner)
     {
-        using var rights = FileRights.Of(owner);
+        using var rights = FileSystemIdentity.Of(owner);
         File.Delete(to);
         if (new FileInfo(from).LinkTarget is { } target)
         {

@@ -22,7 +22,7 @@ internal sealed class RejoinInspection(
                 : node with
                 {
                     CopyObstacle = CopyObstacle.Of(
-                        CopyPlace.Find(server.Options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken)))
+                        BackupLocation.Find(server.Options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken)))
                 };
             if (node is { HasData: false, CopyObstacle: null } && await obstacles.NeedsOwnConfigurationAsync(link, cancellationToken))
             {
@@ -62,13 +62,13 @@ internal sealed class RejoinInspection(
         {
             return node with
             {
-                History = OwnWal.ReadHistory(server.InData("pg_wal"), status.Timeline),
+                History = LocalWal.ReadHistory(server.InData("pg_wal"), status.Timeline),
                 WalEnd = status.Lsn,
                 NextWal = status.State == NodeState.NotStreaming ? status.ReplayLsn : null,
             };
         }
 
-        var wal = OwnWal.Read(server.Options.DataDirectory, control);
+        var wal = LocalWal.Read(server.Options.DataDirectory, control);
         return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
     }
 
@@ -79,6 +79,6 @@ internal sealed class RejoinInspection(
     private async Task<Lsn?> FindNextWalAsync(RejoinNode node, CancellationToken cancellationToken) =>
         await server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken) ? null
             : !node.Running ? node.NextWal
-            : OwnWal.Read(server.Options.DataDirectory, await ControlData.ReadAsync(
+            : LocalWal.Read(server.Options.DataDirectory, await ControlData.ReadAsync(
                 server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).End;
 }

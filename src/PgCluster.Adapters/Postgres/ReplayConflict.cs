@@ -17,7 +17,7 @@ internal static class ReplayConflict
             AND (wait_event_type = 'Lock' OR wait_event IN ('BufferPin', 'BufferCleanup') OR wait_event LIKE 'RecoveryConflict%')),
         blocking AS MATERIALIZED (
           SELECT s.pid, s.state FROM pg_stat_activity s, replay r
-          WHERE s.backend_type = 'client backend' AND s.pid <> pg_backend_pid() AND s.application_name <> '{PostgresConnection.ApplicationName}' AND {AgentRights.MayEnd}
+          WHERE s.backend_type = 'client backend' AND s.pid <> pg_backend_pid() AND s.application_name <> '{PostgresConnection.ApplicationName}' AND {AgentRights.MayTerminate}
             AND CASE WHEN r.kind <> 'Lock' THEN s.state = 'active' OR s.backend_xmin IS NOT NULL ELSE EXISTS (
               SELECT FROM pg_locks w JOIN pg_locks h ON h.granted AND h.locktype = w.locktype
                 AND (h.database, h.relation, h.classid, h.objid, h.objsubid) IS NOT DISTINCT FROM (w.database, w.relation, w.classid, w.objid, w.objsubid)

@@ -83,7 +83,7 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal RewindWork Rewinding() => new(Options.DataDirectory, Options.HomeDirectory);
 
-    internal CopySwap Swap() => new(CopyPlace.OfData(Options.DataDirectory), Owner);
+    internal BackupSwap Swap() => new(BackupLocation.OfData(Options.DataDirectory), Owner);
 
     internal NewCluster New() => new(Options.DataDirectory, Owner);
 

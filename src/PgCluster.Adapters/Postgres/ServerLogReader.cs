@@ -34,7 +34,7 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
             try
             {
                 // The server's user chose that path, and is not to have root read for it.
-                using var rights = FileRights.Of(file == logFile ? null : OsAccount.ToActAs(dataDirectory));
+                using var rights = FileSystemIdentity.Of(file == logFile ? null : OsAccount.ToActAs(dataDirectory));
                 foreach (var line in Read(file, since).Where(line => line.Time >= since && line.Time <= until))
                 {
                     lines.Enqueue(line);

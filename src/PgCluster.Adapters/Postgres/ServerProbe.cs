@@ -48,7 +48,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
 
     private readonly ConcurrentDictionary<(string Node, string Host, int Port), Lazy<PostgresConnection>> _servers = new();
 
-    public async Task<ServerLook> LookAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)
+    public async Task<ServerProbeResult> LookAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)
     {
         try
         {
@@ -66,7 +66,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
             return Look(IsRefusal(e) ? ServerAnswer.Refused : ServerAnswer.Silent) with { Detail = e.Message };
         }
 
-        ServerLook Look(ServerAnswer answer) => new(node.Name, answer, TimeSpan.Zero, TimeSpan.Zero);
+        ServerProbeResult Look(ServerAnswer answer) => new(node.Name, answer, TimeSpan.Zero, TimeSpan.Zero);
     }
 
     public async Task<ObservedSettings> ReadSettingsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)

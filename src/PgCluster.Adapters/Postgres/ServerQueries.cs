@@ -74,7 +74,7 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
         var list = string.Join(',', pids.Select(pid => pid.ToString(CultureInfo.InvariantCulture)));
         var count = await db.RunAsync(
             $"""
-            WITH victims AS MATERIALIZED (SELECT pid FROM pg_stat_activity s WHERE pid IN ({list}) AND backend_type = 'client backend' AND {AgentRights.MayEnd})
+            WITH victims AS MATERIALIZED (SELECT pid FROM pg_stat_activity s WHERE pid IN ({list}) AND backend_type = 'client backend' AND {AgentRights.MayTerminate})
             SELECT count(*) FROM victims WHERE pg_terminate_backend(pid)
             """,
             cancellationToken);

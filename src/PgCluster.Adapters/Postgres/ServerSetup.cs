@@ -27,10 +27,11 @@ internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServe
                 };
             }
 
-            if (MountPoints.Contains(server.InData(CopyPlace.Wal)))
+            if (MountPoints.Contains(server.InData(BackupLocation.Wal)))
             {
                 throw server.Unavailable(
-                    $"cannot be initialized, because {server.InData(CopyPlace.Wal)} is a mount point; mount that file system elsewhere");
+                    $"cannot be initialized, because {server.InData(BackupLocation.Wal)} is a mount point; "
+                        + $"mount that file system elsewhere");
             }
 
             await made.MakeAsync(

@@ -104,7 +104,7 @@ internal sealed class ServerStatusReader(
                 HalfRewound = server.Rewinding().Phase != RewindPhase.None,
                 Restoring = server.IsRestoring(),
                 Timeline = server.RoleOnDisk() == NodeRole.Primary
-                    ? OwnWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)
+                    ? LocalWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)
                     : control.Timeline,
                 Lsn = control.CheckpointLsn,
                 SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
@@ -142,7 +142,7 @@ internal sealed class ServerStatusReader(
                     Data = DataDirectoryState.Empty,
                     Evidence = "the agent stopped while it was moving a base backup into place; a new base backup is needed"
                 }
-                : CopyPlace.OfData(server.Options.DataDirectory).IsEmpty
+                : BackupLocation.OfData(server.Options.DataDirectory).IsEmpty
                 ? status with
                 {
                     Data = DataDirectoryState.Empty,

@@ -13,7 +13,7 @@ internal static class StaleLockFiles
     /// <param name="directories">unix_socket_directories.</param>
     internal static IReadOnlyList<string> Remove(string dataDirectory, string directories, int port, OsAccount? owner)
     {
-        using var rights = FileRights.Of(owner);
+        using var rights = FileSystemIdentity.Of(owner);
         var stale = directories.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
             .Select(directory =>
                 Path.Combine(dataDirectory, directory.Trim('"'), string.Create(CultureInfo.InvariantCulture, $".s.PGSQL.{port}.lock")))

@@ -66,7 +66,7 @@ internal sealed class StandbySource(
             await Task.Delay(StreamingPoll, server.Time, cancellationToken);
         }
 
-        BaseBackup.RemoveLeftovers(CopyPlace.Find(server.Options.DataDirectory));
+        BaseBackup.RemoveLeftovers(BackupLocation.Find(server.Options.DataDirectory));
         PostgresLog.Cloned(server.Logger, server.Options.NodeName, upstream.Name, kept ?? "", server.ElapsedMs(began));
         return new RejoinResult(true, kept);
     }
@@ -80,7 +80,7 @@ internal sealed class StandbySource(
         }
 
         await server.Tools().EndLeftoversAsync(cancellationToken);
-        BaseBackup.RemoveLeftovers(CopyPlace.Find(server.Options.DataDirectory));
+        BaseBackup.RemoveLeftovers(BackupLocation.Find(server.Options.DataDirectory));
         server.New().RemoveLeftovers();
     }
 
@@ -149,7 +149,7 @@ internal sealed class StandbySource(
         {
             var control = await ControlData.ReadAsync(
                 server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
-            return server.Kept().Keep(OwnWal.Read(server.Options.DataDirectory, control).FilesMissingFrom(upstream), move: false);
+            return server.Kept().Keep(LocalWal.Read(server.Options.DataDirectory, control).FilesMissingFrom(upstream), move: false);
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
         {

@@ -42,7 +42,7 @@ internal sealed class UnreplayedWal(string dataDirectory)
 
         var directory = Path.Combine(dataDirectory, "pg_wal");
         using var reader = new WalReader(
-            directory, OwnWal.ReadHistory(directory, timeline), facts.GetProperty("segment").GetInt32(),
+            directory, LocalWal.ReadHistory(directory, timeline), facts.GetProperty("segment").GetInt32(),
             facts.GetProperty("page").GetInt32()) { Cancellation = cancellationToken };
         var end = reader.FindEndAfter(replayed);
         _found = new Found(startup, end);

@@ -85,7 +85,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         // A rewind that was cut short may have left another node's configuration in the data directory, a swap none at all.
         var work = server.Rewinding();
         var own = work.Phase != RewindPhase.None ? work.OwnFiles
-            : server.Swap().IsCutShort ? BaseBackup.OwnFiles(CopyPlace.OfData(server.Options.DataDirectory))
+            : server.Swap().IsCutShort ? BaseBackup.OwnFiles(BackupLocation.OfData(server.Options.DataDirectory))
             : server.Options.DataDirectory;
         var conf = await settings.ReadAsync(cancellationToken, own);
         var existing = ExistingConnectionInfo(conf)

@@ -132,7 +132,7 @@ internal sealed class UpstreamLink
     }
 
     /// <summary>Its tablespaces that lie outside of its data directory.</summary>
-    internal async Task<IReadOnlyList<CopyPlace>> ReadTablespacesAsync(CancellationToken cancellationToken)
+    internal async Task<IReadOnlyList<BackupLocation>> ReadTablespacesAsync(CancellationToken cancellationToken)
     {
         const string Sql =
             "SELECT string_agg(oid || ' ' || pg_tablespace_location(oid), chr(1)) FROM pg_tablespace WHERE pg_tablespace_location(oid) "
@@ -143,7 +143,8 @@ internal sealed class UpstreamLink
             return
             [
                 .. rows.Select(row => row.Split(' ', 2))
-                    .Select(row => new CopyPlace(Path.TrimEndingDirectorySeparator(row[1]), Path.Combine(CopyPlace.Tablespaces, row[0])))
+                    .Select(row =>
+                        new BackupLocation(Path.TrimEndingDirectorySeparator(row[1]), Path.Combine(BackupLocation.Tablespaces, row[0])))
             ];
         }
     }
@@ -153,13 +154,13 @@ internal sealed class UpstreamLink
         try
         {
             await PostgresConnection.ScalarAsync(
-                connection, $"SELECT pg_ls_dir('{CopyPlace.LostAndFound}', true, false)", cancellationToken);
+                connection, $"SELECT pg_ls_dir('{BackupLocation.LostAndFound}', true, false)", cancellationToken);
             return null;
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {
             // A role that may not ask gets the same code.
-            return e.MessageText.Contains(CopyPlace.LostAndFound, StringComparison.Ordinal)
+            return e.MessageText.Contains(BackupLocation.LostAndFound, StringComparison.Ordinal)
                 ? $"on {Upstream.Name}, {CopyObstacle.Unreadable}"
                 : null;
         }

@@ -103,7 +103,7 @@ internal static class DurableFile
 
     private static void WriteBeside(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush, Action<string> place)
     {
-        using var rights = FileRights.At(path, owner);
+        using var rights = FileSystemIdentity.At(path, owner);
         var temporary = path + ".pgcluster-new";
         try
         {

@@ -13,7 +13,7 @@ internal static partial class WriteAccess
     /// <param name="user">The user that root acts as; null for this process's own.</param>
     internal static bool IsGranted(string path, OsAccount? user)
     {
-        using var rights = FileRights.Of(user);
+        using var rights = FileSystemIdentity.Of(user);
         return OperatingSystem.IsLinux() ? Access(WorkingDirectory, path, Write, EffectiveIds) == 0 : Path.Exists(path);
     }
 

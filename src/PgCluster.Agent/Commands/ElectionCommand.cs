@@ -22,7 +22,7 @@ internal static class ElectionCommand
             {
                 Console.Out.WriteLine(outlook.Evidence);
                 Output.Table(
-                    ["Node", "Rank", "Because"],
+                    ["Node", "Rank", "Detail"],
                     outlook.Candidates.Select(c =>
                         (string[])[c.Node, c.Eligible ? c.Rank.ToString(CultureInfo.InvariantCulture) : "", string.Join("; ", c.Reasons)]));
             }

@@ -13,7 +13,7 @@ internal static class GuardCommand
 
     public static async Task<int> RunAsync(string dataDirectory)
     {
-        await GuardLoop.RunAsync(dataDirectory, Console.Error, TimeProvider.System);
+        await SoftwareWatchdogLoop.RunAsync(dataDirectory, Console.Error, TimeProvider.System);
         return 0;
     }
 }

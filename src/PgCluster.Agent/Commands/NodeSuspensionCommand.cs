@@ -62,7 +62,7 @@ internal static class NodeSuspensionCommand
     public static Command CreateHandover()
     {
         var node = new Argument<string>("node") { Description = "The node to drain." };
-        var why = OperationCommand.WhyOption("handover");
+        var why = OperationCommand.WhyOption("drain");
         var timeout = DurationOption.Create("--timeout", "The time limit for the whole operation. Default: 1m.");
         var force =
             new Option<bool>("--force") { Description = "Continue even if fewer synchronous standbys remain than are configured." };

@@ -42,7 +42,7 @@ internal static class OperationOutput
 
     public static void ShowPlanSteps(IEnumerable<PlanStep> steps)
     {
-        Output.Table(["#", "Step", "Node", "Budget", "Detail"], steps.Select(s => (string[])
+        Output.Table(["#", "Step", "Node", "Timeout", "Detail"], steps.Select(s => (string[])
         [
             s.Number.ToString(CultureInfo.InvariantCulture), s.Name, s.Node,
             string.Create(CultureInfo.InvariantCulture, $"{s.BudgetSeconds:0.#} s"),

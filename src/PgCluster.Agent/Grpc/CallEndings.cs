@@ -65,7 +65,7 @@ internal sealed partial class CallEndings(
             var caller = Caller(context);
             if (e is not (RpcException or PgClusterException or OperationCanceledException or IOException))
             {
-                LogDefect(e, context.Method, caller);
+                LogUnexpectedError(e, context.Method, caller);
             }
 
             LogFailed(context.Method, caller, status.StatusCode, status.Status.Detail);
@@ -103,5 +103,5 @@ internal sealed partial class CallEndings(
     [LoggerMessage(
         EventId = 7104, EventName = "grpc.handler.fault", Level = LogLevel.Error,
         Message = "The handler of {Method} from {Peer} failed while the call was being cancelled")]
-    private partial void LogDefect(Exception exception, string method, string peer);
+    private partial void LogUnexpectedError(Exception exception, string method, string peer);
 }

@@ -12,7 +12,7 @@ namespace PgCluster.Agent.Hosting;
 /// shuts down. A restart leaves PostgreSQL running, and so does a stop of the unit while an operator has suspended the cluster.
 /// </summary>
 internal sealed partial class AgentStop(
-    ClusterConfig config, NodeSupervisor node, StopHandover handover, TimeProvider time, ILogger<AgentStop> logger)
+    ClusterConfig config, NodeSupervisor node, DrainOnStop handover, TimeProvider time, ILogger<AgentStop> logger)
 {
     // Only this unit is ordered against etcd, PgBouncer and the network at shutdown.
     private const string PackagedUnit = "pgcluster-supervise.service";

@@ -29,7 +29,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     private readonly long _began;
     private ProcessHandoff? _handoff;
     private HandoffAttempt _attempt = new();
-    private HandedState? _inherited;
+    private TransferredState? _inherited;
     private HandoffPeer? _successor;
     private bool _isReady;
 
@@ -208,7 +208,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     }
 
     /// <summary>What the process before this one knew, once, after <see cref="ReadyAsync"/>; null when there was none.</summary>
-    public HandedState? TakeInherited() => Interlocked.Exchange(ref _inherited, null);
+    public TransferredState? TakeInherited() => Interlocked.Exchange(ref _inherited, null);
 
     /// <summary>
     /// For a daemon that was asked and has ended its work: lets go of what it holds and says what it knew. True when the successor goes on
@@ -218,13 +218,14 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     /// <param name="poolers">The poolers that this process keeps.</param>
     /// <param name="node">What the agent of a node remembers; null for a process that is none.</param>
     /// <param name="stop">Asks this process to end.</param>
-    public async Task<bool> GiveAsync(HandoffAttempt attempt, IReadOnlyList<KeptPooler> poolers, NodeMemory? node, CancellationToken stop)
+    public async Task<bool> GiveAsync(
+        HandoffAttempt attempt, IReadOnlyList<ControlledPooler> poolers, NodeMemory? node, CancellationToken stop)
     {
         using (var budget = new CancellationTokenSource(ToLetGo, _time))
         {
             try
             {
-                attempt.Give(new HandedState(await KeptPoolers.GiveAwayAsync(poolers, budget.Token), node));
+                attempt.Give(new TransferredState(await ControlledPoolers.GiveAwayAsync(poolers, budget.Token), node));
             }
             catch (OperationCanceledException)
             {
@@ -242,7 +243,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
             return true;
         }
 
-        KeptPoolers.TakeBack(poolers);
+        ControlledPoolers.TakeBack(poolers);
         return false;
     }
 
@@ -283,7 +284,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     {
         if (moment == StateMoment.Preview)
         {
-            return HandedState.Empty.ToSnapshot();
+            return TransferredState.Empty.ToSnapshot();
         }
 
         _successor = successor;
@@ -370,7 +371,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     ValueTask IApplicationState.AdoptAsync(
         StateSnapshot? snapshot, StateMoment moment, HandoffPeer owner, CancellationToken cancellationToken)
     {
-        var state = HandedState.Read(snapshot, owner.ApplicationVersion);
+        var state = TransferredState.Read(snapshot, owner.ApplicationVersion);
         if (moment == StateMoment.Final)
         {
             _inherited = state;

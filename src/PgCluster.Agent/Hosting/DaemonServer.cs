@@ -190,7 +190,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     /// Returns when no request has run for longer than a second: whoever drains then cuts nobody off. Streams are none: they may run for
     /// ever.
     /// </summary>
-    public async Task UntilAtRestAsync(CancellationToken cancellationToken)
+    public async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
     {
         while (_running.Values.Any(began => _time.GetElapsedTime(began) > Short))
         {

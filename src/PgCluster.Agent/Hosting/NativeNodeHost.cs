@@ -77,12 +77,12 @@ internal sealed partial class NativeNodeHost(
             time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName,
             RoleHookProgram.Of(config.Roles, time));
         var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
-        var handover = new StopHandover(self.Name, cluster, logs.CreateLogger<StopHandover>());
+        var handover = new DrainOnStop(self.Name, cluster, logs.CreateLogger<DrainOnStop>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
         var listening = services.ListenAsync(node, new FailoverMigration(cluster), loaded);
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
         await services.InheritAsync(cancellationToken);
-        node.GoOnFrom(parts.Memory);
+        node.ContinueFrom(parts.Memory);
 
         using var stop = new CancellationTokenSource();
         var working = services.RunAsync(node, attempt, stop, handover.EndAsync);
@@ -102,13 +102,13 @@ internal sealed partial class NativeNodeHost(
         }
 
         // A leader renews its lease until its next agent does: that one may need seconds for its first round.
-        node.AwaitRelief();
+        node.ExpectSuccessor();
         if (!await parts.GiveIfAskedAsync(handoff, attempt, cancellationToken))
         {
             return false;
         }
 
-        await node.UntilRelievedAsync();
+        await node.RenewUntilReplacedAsync();
         return true;
     }
 

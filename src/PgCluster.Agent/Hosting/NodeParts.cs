@@ -26,7 +26,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
 
     public ProcessGuard Guard => _guard ?? throw new InvalidOperationException("UseAsync comes first");
 
-    public KeptPooler[] Poolers { get; private set; } = [];
+    public ControlledPooler[] Poolers { get; private set; } = [];
 
     /// <summary>What the agent goes on from; null at the beginning.</summary>
     public NodeMemory? Memory { get; set; }
@@ -60,7 +60,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         if (!poolers.SequenceEqual(_poolerConfigs))
         {
             await ReleasePoolersAsync();
-            Poolers = [.. poolers.Select(p => new KeptPooler(config, p, time, logs))];
+            Poolers = [.. poolers.Select(p => new ControlledPooler(config, p, time, logs))];
             _poolerConfigs = poolers;
         }
     }
@@ -68,10 +68,10 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
     /// <summary>
     /// Goes on from what the process before this one knew, when it has ended its work; <see cref="UseAsync"/> comes first.
     /// </summary>
-    public void GoOnFrom(HandedState state)
+    public void ContinueFrom(TransferredState state)
     {
         Memory = state.Node;
-        KeptPoolers.GoOnFrom(Poolers, state);
+        ControlledPoolers.ContinueFrom(Poolers, state);
     }
 
     /// <summary>Hands what is kept here to a successor that has asked for it. True when the successor has it.</summary>

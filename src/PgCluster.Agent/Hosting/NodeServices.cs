@@ -72,7 +72,7 @@ internal sealed class NodeServices(
         await handoff.ReadyAsync(cancellationToken);
         if (handoff.TakeInherited() is { } inherited)
         {
-            parts.GoOnFrom(inherited);
+            parts.ContinueFrom(inherited);
         }
     }
 
@@ -84,8 +84,8 @@ internal sealed class NodeServices(
         handoff.Orders.DrainAsync = deadline => Task.WhenAll(Listeners.Select(l => l.UntilUnusedAsync(deadline)));
         handoff.UntilAtRest = async token =>
         {
-            await node.UntilAtRestAsync(token);
-            await Task.WhenAll(Listeners.Select(l => l.UntilAtRestAsync(token)));
+            await node.WaitUntilIdleAsync(token);
+            await Task.WhenAll(Listeners.Select(l => l.WaitUntilIdleAsync(token)));
         };
         Task[] work =
         [
@@ -94,7 +94,7 @@ internal sealed class NodeServices(
             Consensus.RunAsync(stop.Token),
             beside?.Invoke(stop.Token) ?? Task.CompletedTask,
             _pgcm is null ? Task.CompletedTask : ServeAsync(_pgcm, []),
-            .. parts.Poolers.Select(p => KeptPoolers.ServeAsync(p, config, store, time, logs, stop.Token, attempt.Asked)),
+            .. parts.Poolers.Select(p => ControlledPoolers.ServeAsync(p, config, store, time, logs, stop.Token, attempt.Asked)),
         ];
         try
         {

@@ -67,7 +67,7 @@ internal static class ObserveHost
             await handoff.ReadyAsync(cancellationToken);
             server.Open();
             handoff.Orders.DrainAsync = server.UntilUnusedAsync;
-            handoff.UntilAtRest = server.UntilAtRestAsync;
+            handoff.UntilAtRest = server.WaitUntilIdleAsync;
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             var changing = ChangeAsync();
             Task[] work = [monitor.RunAsync(stop.Token, attempt.Asked), watch.RunAsync(stop.Token)];

@@ -28,7 +28,7 @@ internal static class ProxyHost
         await using var store = new EtcdStore(StoreOptions.From(config), time, logs.CreateLogger<EtcdStore>());
 
         // A pooler beside a node is kept by the node's agent, every other by its own proxy: each has exactly one keeper.
-        KeptPooler[] kept = config.Nodes.All(n => n.Agent != pooler.Keeper) ? [new KeptPooler(config, pooler, time, logs)] : [];
+        ControlledPooler[] kept = config.Nodes.All(n => n.Agent != pooler.Keeper) ? [new ControlledPooler(config, pooler, time, logs)] : [];
         try
         {
             await using var handoff = await DaemonHandoff.StartAsync(
@@ -57,11 +57,11 @@ internal static class ProxyHost
 
     /// <summary>Works until a successor asks for the work, or the token ends it.</summary>
     private static async Task RunAsync(
-        ClusterConfig config, PoolerConfig pooler, KeptPooler[] kept, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt,
+        ClusterConfig config, PoolerConfig pooler, ControlledPooler[] kept, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt,
         TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
         await using var server = DaemonServer.Create(kept.Length > 0 ? pooler.Keeper : null, pooler.Http, config, handoff, time);
-        await using var console = KeptPooler.OpenConsole(pooler, time);
+        await using var console = ControlledPooler.OpenConsole(pooler, time);
         var report = new LeasedKey(
             store, StoreKeys.Proxies + pooler.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time,
             logs.CreateLogger<LeasedKey>());
@@ -99,12 +99,12 @@ internal static class ProxyHost
         await handoff.ReadyAsync(cancellationToken);
         if (handoff.TakeInherited() is { } inherited)
         {
-            KeptPoolers.GoOnFrom(kept, inherited);
+            ControlledPoolers.ContinueFrom(kept, inherited);
         }
 
         server.Open();
         handoff.Orders.DrainAsync = server.UntilUnusedAsync;
-        handoff.UntilAtRest = server.UntilAtRestAsync;
+        handoff.UntilAtRest = server.WaitUntilIdleAsync;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task[] work =
         [
@@ -112,7 +112,7 @@ internal static class ProxyHost
             watch.RunAsync(stop.Token),
             report.RunAsync(
                 () => Describe(pooler.Name, follower.State, watch.Mistake ?? follower.State.Complaint), stop.Token, attempt.Asked),
-            .. kept.Select(k => KeptPoolers.ServeAsync(k, config, store, time, logs, stop.Token, attempt.Asked)),
+            .. kept.Select(k => ControlledPoolers.ServeAsync(k, config, store, time, logs, stop.Token, attempt.Asked)),
         ];
         try
         {

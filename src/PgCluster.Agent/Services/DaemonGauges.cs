@@ -19,7 +19,7 @@ internal static class DaemonGauges
         }
     }
 
-    public static void AddPauses(this PrometheusText text, IEnumerable<KeptPooler> poolers)
+    public static void AddPauses(this PrometheusText text, IEnumerable<ControlledPooler> poolers)
     {
         foreach (var pooler in poolers)
         {

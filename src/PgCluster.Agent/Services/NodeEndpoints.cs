@@ -15,7 +15,7 @@ namespace PgCluster.Agent.Services;
 /// GET, HEAD and OPTIONS, as HAProxy's checks use them.
 /// </summary>
 internal sealed class NodeEndpoints(
-    AgentLoop node, IReadOnlyList<KeptPooler> poolers, LagMeter meter, HealthGauges gauges, CheckGauges checks,
+    AgentLoop node, IReadOnlyList<ControlledPooler> poolers, LagMeter meter, HealthGauges gauges, CheckGauges checks,
     string cluster, string name, string? configFile)
 {
     private static readonly string[] Methods = ["GET", "HEAD", "OPTIONS"];

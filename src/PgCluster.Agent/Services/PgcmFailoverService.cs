@@ -10,7 +10,7 @@ namespace PgCluster.Agent.Services;
 /// pgsql-cluster-manager's own service, so that an existing <c>pgcm failover</c> drives a cluster of ours: its client takes the lock in
 /// etcd, pauses the nodes' poolers, asks one agent to migrate, waits for the key, asks one to unmigrate, and resumes.
 /// </summary>
-internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPgcmMigration migration, TimeProvider time)
+internal sealed class PgcmFailoverService(IReadOnlyList<ControlledPooler> poolers, IPgcmMigration migration, TimeProvider time)
     : Failover.FailoverBase
 {
     // One pause for all of that client's calls: it has no token of its own to tell us.

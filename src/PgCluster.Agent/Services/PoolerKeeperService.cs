@@ -8,7 +8,7 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Services;
 
 /// <summary>The keeper API of the poolers this process keeps, on the wire.</summary>
-internal sealed class PoolerKeeperService(IReadOnlyList<KeptPooler> poolers) : PoolerKeeper.PoolerKeeperBase
+internal sealed class PoolerKeeperService(IReadOnlyList<ControlledPooler> poolers) : PoolerKeeper.PoolerKeeperBase
 {
     public override async Task<GetPoolerResponse> GetPooler(GetPoolerRequest request, ServerCallContext context) => new()
     {
@@ -62,7 +62,7 @@ internal sealed class PoolerKeeperService(IReadOnlyList<KeptPooler> poolers) : P
             await Find(request.Pooler).RestartAsync(request.MayDrop, request.PlanOnly, context.CancellationToken)),
     };
 
-    private KeptPooler Find(string name) => poolers.FirstOrDefault(p => p.Config.Name == name) ?? throw new PgClusterException(
+    private ControlledPooler Find(string name) => poolers.FirstOrDefault(p => p.Config.Name == name) ?? throw new PgClusterException(
         Reason.PoolerNotFound,
         $"this daemon does not control pooler {name}; it controls: {string.Join(", ", poolers.Select(p => p.Config.Name))}")
         { Target = name };

@@ -10,7 +10,7 @@ namespace PgCluster.Agent.Services;
 /// <summary>What monitoring asks a proxy over HTTP.</summary>
 /// <param name="kept">The pooler, when this proxy keeps its pauses.</param>
 internal sealed class ProxyEndpoints(
-    ClusterConfig config, string name, PoolerFollower follower, LeasedKey report, IReadOnlyList<KeptPooler> kept)
+    ClusterConfig config, string name, PoolerFollower follower, LeasedKey report, IReadOnlyList<ControlledPooler> kept)
 {
     private static readonly string[] Methods = ["GET", "HEAD", "OPTIONS"];
 

@@ -44,7 +44,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
         _hosts = await Task.WhenAll(
             request.Nodes.Select(SshTarget.Parse).ToList().Select(target => SurveyAsync(target, paths, cancellationToken)));
         var kind = request.Adopt ? OperationKinds.AdoptHosts : OperationKinds.CreateHosts;
-        return MakePlan(new OperationPlan { Kind = kind, Cluster = request.Name, Checks = [.. Check()] }, AddSteps);
+        return CreatePlan(new OperationPlan { Kind = kind, Cluster = request.Name, Checks = [.. Check()] }, AddSteps);
     }
 
     /// <summary>Each group of checks relies on those before it.</summary>

@@ -36,7 +36,7 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         }
 
         var checks = await CheckAsync(SshTarget.Parse($"{request.Name}={request.Host}"), cancellationToken);
-        return MakePlan(
+        return CreatePlan(
             new OperationPlan { Kind = OperationKinds.AddHost, Cluster = cluster.Name, Node = request.Name, Checks = checks }, AddSteps);
     }
 

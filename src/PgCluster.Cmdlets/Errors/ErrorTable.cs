@@ -5,7 +5,7 @@ namespace PgCluster.Cmdlets;
 /// <summary>The one table of errors: id, category and recommended action of each <see cref="Reason"/>.</summary>
 public static class ErrorTable
 {
-    /// <summary>No cluster was named and none is connected.</summary>
+    /// <summary>No cluster was specified, and no session is open.</summary>
     public static ErrorEntry NotConnected { get; } = new(
         "NotConnected", ErrorCategory.ConnectionError,
         "Run Connect-PgCluster first, use -ConfigFile or -Connection, or set the environment variable PGCLUSTER_CONFIG_FILE.");
@@ -14,7 +14,7 @@ public static class ErrorTable
     public static ErrorEntry SessionClosed { get; } = new(
         "SessionClosed", ErrorCategory.ConnectionError, "Run Connect-PgCluster again and use the session it returns.");
 
-    /// <summary>A file that is not to be overwritten is there already.</summary>
+    /// <summary>The output file already exists.</summary>
     public static ErrorEntry FileExists { get; } = new(
         "FileExists", ErrorCategory.ResourceExists, "Choose another -Path, or use -Force to overwrite the file.");
 
@@ -22,11 +22,11 @@ public static class ErrorTable
     public static ErrorEntry FileNotWritten { get; } = new(
         "FileNotWritten", ErrorCategory.WriteError, "Check that the directory exists and that you have write permission.");
 
-    /// <summary>No operation of that id is in the history.</summary>
+    /// <summary>The history has no operation with this id.</summary>
     public static ErrorEntry OperationNotFound { get; } = new(
         "OperationNotFound", ErrorCategory.ObjectNotFound, "Run Get-PgClusterHistory to list the operation ids.");
 
-    /// <summary>A question would be asked where nobody can answer.</summary>
+    /// <summary>The cmdlet needs a confirmation, but the session is not interactive.</summary>
     public static ErrorEntry NobodyToAsk { get; } = new(
         "NobodyToAsk", ErrorCategory.InvalidOperation, "Review the change with -WhatIf, then run the command with -Confirm:$false.");
 

@@ -12,7 +12,7 @@ internal static class Beat
     private const long Early = 10 * TimeSpan.TicksPerMillisecond;
 
     /// <summary>Shortens <paramref name="wait"/> so that it ends on a tick. A wait shorter than half a second is unchanged.</summary>
-    public static TimeSpan OnBeat(this TimeProvider time, TimeSpan wait)
+    public static TimeSpan AlignToTick(this TimeProvider time, TimeSpan wait)
     {
         var beat = wait.Ticks % TimeSpan.TicksPerSecond == 0 ? TimeSpan.TicksPerSecond : Half;
         return wait.Ticks < beat ? wait : new(wait.Ticks + Early - ((time.GetElapsedTime(0).Ticks + wait.Ticks + Early) % beat));

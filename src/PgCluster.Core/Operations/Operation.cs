@@ -7,7 +7,7 @@ namespace PgCluster.Core.Operations;
 internal abstract class Operation(TimeProvider time, TimeSpan undoTimeout, string why, string actor) : IOperation
 {
     /// <summary>The timeout of a step that copies data. It is effectively unlimited; the operator can cancel the step.</summary>
-    protected static readonly TimeSpan NoHurry = TimeSpan.FromDays(7);
+    protected static readonly TimeSpan UnlimitedTimeout = TimeSpan.FromDays(7);
 
     private readonly List<OperationStep> _steps = [];
     private bool _hasRun;
@@ -40,7 +40,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoTimeout, strin
     }
 
     /// <summary>Creates the plan from the check results. Steps are added only if no check has failed.</summary>
-    protected OperationPlan MakePlan(OperationPlan assessed, Action addSteps)
+    protected OperationPlan CreatePlan(OperationPlan assessed, Action addSteps)
     {
         Plan = assessed with { Id = Guid.CreateVersion7(time.GetUtcNow()).ToString("n") };
         if (Plan.Refusal is null)
@@ -58,7 +58,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoTimeout, strin
     /// </summary>
     protected void Step(
         string name, string text, IReadOnlyCollection<string>? nodes, TimeSpan timeout, StepAction run,
-        (string Text, StepAction? Run) undo = default, StepAction? atEnd = null, bool pointOfNoReturn = false, bool triesAgain = false,
+        (string Text, StepAction? Run) undo = default, StepAction? atEnd = null, bool pointOfNoReturn = false, bool isRetried = false,
         bool lasting = false)
     {
         if (nodes is not { Count: 0 })
@@ -66,7 +66,13 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoTimeout, strin
             var shown = new PlanStep(
                 _steps.Count + 1, name, text, string.Join(",", nodes ?? []), timeout.TotalSeconds, undo.Text ?? "", pointOfNoReturn);
             _steps.Add(
-                new OperationStep(shown, run) { UndoAsync = undo.Run, FinallyAsync = atEnd, TriesAgain = triesAgain, IsLasting = lasting });
+                new OperationStep(shown, run)
+                {
+                    UndoAsync = undo.Run,
+                    FinallyAsync = atEnd,
+                    IsRetried = isRetried,
+                    IsIrreversible = lasting
+                });
         }
     }
 

@@ -6,7 +6,7 @@ namespace PgCluster.Core.Operations;
 /// (2) The first failure before the point of no return stops the run, and the steps are undone in reverse order. Each undo has its own
 /// timeout and ignores the caller's cancellation.
 /// (3) Once the point of no return has begun, nothing is undone and cancellation is ignored. Every remaining step is attempted, and
-/// failures are reported. A step with <see cref="OperationStep.TriesAgain"/> is retried until its timeout while a peer is unreachable.
+/// failures are reported. A step with <see cref="OperationStep.IsRetried"/> is retried until its timeout while a peer is unreachable.
 /// (4) The one exception: if the point of no return fails with <see cref="PgClusterException.IsUndoSafe"/>, everything is undone.
 /// </summary>
 /// <param name="undoTimeout">The timeout of each undo.</param>
@@ -38,7 +38,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoTimeout, I
 
             begun.Push(step);
             var failure = await run.TryAsync(
-                step.Plan, StepPhase.Run, committed && step.TriesAgain ? WithRetries(step.RunAsync) : step.RunAsync,
+                step.Plan, StepPhase.Run, committed && step.IsRetried ? WithRetries(step.RunAsync) : step.RunAsync,
                 TimeSpan.FromSeconds(step.Plan.BudgetSeconds),
                 committed ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
 
@@ -50,7 +50,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoTimeout, I
             error ??= failure;
         }
 
-        var lasts = committed || begun.Any(step => step.IsLasting);
+        var lasts = committed || begun.Any(step => step.IsIrreversible);
         var undoFailed = false;
         while (begun.TryPop(out var step))
         {
@@ -170,10 +170,10 @@ internal sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
     /// True if the step is retried after the point of no return, until its timeout, while etcd, an agent or a pooler is unreachable. The
     /// step must be idempotent, and no client may be waiting for it.
     /// </summary>
-    public bool TriesAgain { get; init; }
+    public bool IsRetried { get; init; }
 
     /// <summary>True if the step has effects that cannot be undone. A run that fails after it has begun needs an operator.</summary>
-    public bool IsLasting { get; init; }
+    public bool IsIrreversible { get; init; }
 
     /// <summary>Undoes the step if it or a later step fails before the point of no return; null if there is nothing to undo.</summary>
     public StepAction? UndoAsync { get; init; }

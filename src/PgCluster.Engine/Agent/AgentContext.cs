@@ -48,7 +48,7 @@ internal abstract class AgentContext(
     /// <summary>Logs an error with the event id of this cluster manager.</summary>
     public abstract void LogFailure(PgClusterException error);
 
-    public abstract void LogDefect(Exception error);
+    public abstract void LogUnexpectedError(Exception error);
 
     /// <summary>Builds this node's report from a probe.</summary>
     public virtual NodeReport Describe(PostgresStatus status) =>

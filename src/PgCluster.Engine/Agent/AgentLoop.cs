@@ -49,7 +49,7 @@ internal abstract class AgentLoop
     public abstract Task RunAsync(CancellationToken cancellationToken);
 
     /// <summary>Returns when the agent can be handed off to a successor without losing work.</summary>
-    public virtual Task UntilAtRestAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public virtual Task WaitUntilIdleAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>One round: observes, decides, acts.</summary>
     private protected abstract Task ReconcileAsync(CancellationToken cancellationToken);
@@ -69,7 +69,7 @@ internal abstract class AgentLoop
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
             {
                 // A bug in one round must not leave the node without an agent. The next round may succeed.
-                Node.LogDefect(e);
+                Node.LogUnexpectedError(e);
             }
             catch (OperationCanceledException)
             {

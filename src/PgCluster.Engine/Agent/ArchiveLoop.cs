@@ -56,7 +56,7 @@ internal sealed class ArchiveLoop(NodeContext node)
     {
         while (true)
         {
-            await Task.Delay(node.Time.OnBeat(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
+            await Task.Delay(node.Time.AlignToTick(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
             if (IsManaged)
             {
                 await TryAsync(ReconcileAsync, cancellationToken);
@@ -80,7 +80,7 @@ internal sealed class ArchiveLoop(NodeContext node)
         }
 
         var isPrimary = status.Role == NodeRole.Primary;
-        if (ArchiveRule.PositionFor(status, isPrimary ? status : node.LastSaidByLeader?.Postgres) is { } position)
+        if (ArchiveRule.PositionFor(status, isPrimary ? status : node.LastLeaderReport?.Postgres) is { } position)
         {
             node.Server.Archive.RecordArchivePosition(position);
         }
@@ -113,7 +113,7 @@ internal sealed class ArchiveLoop(NodeContext node)
             }
             else
             {
-                node.LogDefect(e);
+                node.LogUnexpectedError(e);
             }
         }
     }

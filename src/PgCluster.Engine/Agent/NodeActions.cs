@@ -27,7 +27,7 @@ internal sealed class NodeActions(
             && situation.PublishedNode == node.Self.Name && node.Lease.IsHeld)
         {
             failover.OnPrimaryServes(server);
-            await leader.SpeakAsync(server, state.Synchronous, cancellationToken);
+            await leader.RecordProgressAsync(server, state.Synchronous, cancellationToken);
             await _redirects.ReconcileAsync(state, cancellationToken);
             await _slots.ReconcileAsync(server, null, cancellationToken);
         }
@@ -51,10 +51,10 @@ internal sealed class NodeActions(
                 _ = node.Jobs.CancelAsync(NodeRule.WhyJobIsObsolete(situation)!);
                 break;
             case NodeAction.Lead:
-                await leader.LeadRunningAsync(situation, cancellationToken);
+                await leader.AcquireForRunningPrimaryAsync(situation, cancellationToken);
                 break;
             case NodeAction.LeadAgain:
-                await recovery.LeadAgainAsync(situation, cancellationToken);
+                await recovery.ReacquireAndStartAsync(situation, cancellationToken);
                 break;
             case NodeAction.Publish:
                 await leader.PublishAsync(situation.Server, cancellationToken);
@@ -76,7 +76,7 @@ internal sealed class NodeActions(
             case NodeAction.Elect:
                 failover.BeginElection(state, stopping);
                 break;
-            case NodeAction.FinishTakeover:
+            case NodeAction.FinishPromotion:
                 await failover.FinishAsync(situation, cancellationToken);
                 break;
             case NodeAction.Advise:

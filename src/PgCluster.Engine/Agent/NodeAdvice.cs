@@ -30,7 +30,7 @@ internal sealed class NodeAdvice
         var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken);
 
         // In this mode the watchdog is disarmed, which forbids an election. The advice says who would win if one were held.
-        var verdict = await ballot.AsGuarded().VoteAsync(
+        var verdict = await ballot.AssumeWatchdogArmed().VoteAsync(
             _node.Config,
             (node, token) => node.Name == _node.Self.Name
                 ? Task.FromResult(_node.Describe(situation.Server))

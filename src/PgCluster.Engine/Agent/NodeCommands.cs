@@ -119,7 +119,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen
             ? seen
             : await _node.Server.ProbeAsync(cancellationToken);
-        _node.RefuseUnlessOurs(before);
+        _node.ThrowIfUnmanaged(before);
         var decided = await _promotion.DecideForSelfAsync(operation, before, cancellationToken);
         return await _promotion.PromoteAndPublishAsync(decided, before);
     }
@@ -259,7 +259,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             // Data of another cluster may be replaced only by a base backup that an operator has explicitly requested.
             if (order.Request != RepairMethod.Clone)
             {
-                _node.RefuseUnlessOurs(_node.Status);
+                _node.ThrowIfUnmanaged(_node.Status);
             }
 
             job = await _rejoin.BeginAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken), order, cancellationToken);
@@ -307,7 +307,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
         await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);
-        return isPrimary ? _leader.ComeBack() : _start.AsStandby(CancellationToken.None);
+        return isPrimary ? _leader.StartAfterRestart() : _start.AsStandby(CancellationToken.None);
     }
 
     public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) =>
@@ -422,9 +422,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var status = await _node.Server.ProbeAsync(cancellationToken);
 
         // Also stop a deposed server that another program has started. No round does that during an operation.
-        if (status.PostmasterPid != 0 && (status.Deposed || status.PostmasterPid == _node.Intent.EndsOnCommand))
+        if (status.PostmasterPid != 0 && (status.Deposed || status.PostmasterPid == _node.Intent.StoppedPostmaster))
         {
-            await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).StopBudget);
+            await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).CleanStopTimeout);
         }
 
         return status;
@@ -448,6 +448,6 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     private protected override async Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         await VerifyLockAsync(operation, cancellationToken);
-        _node.RefuseUnlessOurs(_node.Status);
+        _node.ThrowIfUnmanaged(_node.Status);
     }
 }

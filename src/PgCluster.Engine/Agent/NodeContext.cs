@@ -28,20 +28,20 @@ internal sealed class NodeContext : AgentContext
     public NodeContext(
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
         IClusterPeers peers,
-        HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger logger, string version, string machine)
+        HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger logger, string version, string machine)
         : base(self, membership.Config, server, store, time, logger, version, machine)
     {
         (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
         _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time);
         Records = new RecordAge(store);
         Jobs = new NodeJobs(this);
-        Guard = new NodeGuard(guard, logger);
+        Guard = new WatchdogStarter(guard, logger);
         Contacts = new PoolerConnections(store, peers, Config, time);
         History = new NodeHistory(self.Name, Config.Name, store, time);
         Silence = new LeaderSilence(time);
         Lease = new LeaderLease(self.Name, new LeaderTiming(Config.Leader.Ttl), store, guard, time, logger)
         {
-            Enforced = CrashRule.AnotherMayTakeOver(Config, self)
+            Enforced = CrashRule.AnotherMayBePromoted(Config, self)
         };
     }
 
@@ -50,7 +50,7 @@ internal sealed class NodeContext : AgentContext
     /// <summary>The connections to the poolers' controllers.</summary>
     public PoolerConnections Contacts { get; }
 
-    public NodeGuard Guard { get; }
+    public WatchdogStarter Guard { get; }
 
     public LeaderLease Lease { get; }
 
@@ -84,7 +84,7 @@ internal sealed class NodeContext : AgentContext
     public string? WaitsFor { get; set; }
 
     /// <summary>The latest report of another node while it was the leader; null if this agent has seen no other leader.</summary>
-    public NodeReport? LastSaidByLeader { get; set; }
+    public NodeReport? LastLeaderReport { get; set; }
 
     /// <summary>Why the last attempt to start or rejoin the server failed; null if none has failed since the server last ran.</summary>
     public string? LastFailure { get; set; }
@@ -92,8 +92,8 @@ internal sealed class NodeContext : AgentContext
     /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
     public long LeaderlessSince { get; set; }
 
-    /// <summary>See <see cref="CrashRule.ChanceForOthers"/>.</summary>
-    public bool OthersHadTheirChance => LeaderlessSince != 0 && Time.GetElapsedTime(LeaderlessSince) > CrashRule.ChanceForOthers(Config);
+    /// <summary>See <see cref="CrashRule.ElectionGracePeriod"/>.</summary>
+    public bool ElectionIsOverdue => LeaderlessSince != 0 && Time.GetElapsedTime(LeaderlessSince) > CrashRule.ElectionGracePeriod(Config);
 
     /// <summary>The timestamp since which this standby has not been streaming; 0 while it streams.</summary>
     public long StrandedSince { get; set; }
@@ -110,7 +110,7 @@ internal sealed class NodeContext : AgentContext
         string? error;
         try
         {
-            error = await _directory.TryMarkDeposedAsync().WaitAsync(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time);
+            error = await _directory.TryMarkDeposedAsync().WaitAsync(new LeaderTiming(Config.Leader.Ttl).CleanStopTimeout, Time);
         }
         catch (TimeoutException)
         {
@@ -159,7 +159,7 @@ internal sealed class NodeContext : AgentContext
 
     public override void LogFailure(PgClusterException error) => NodeLog.RoundFailed(Logger, error.Reason, error.Message);
 
-    public override void LogDefect(Exception error) => NodeLog.Defect(Logger, error);
+    public override void LogUnexpectedError(Exception error) => NodeLog.Defect(Logger, error);
 
     public override NodeReport Describe(PostgresStatus status) => base.Describe(Judge(status)) with
     {
@@ -190,7 +190,7 @@ internal sealed class NodeContext : AgentContext
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>, <see cref="Reason.PlanStale"/>.
     /// </exception>
-    public void RefuseUnlessOurs(PostgresStatus? status)
+    public void ThrowIfUnmanaged(PostgresStatus? status)
     {
         if (Cluster is { } cluster && cluster.IsForeign(status?.SystemIdentifier))
         {
@@ -266,7 +266,7 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Whether another node's PostgreSQL responds to a direct connection within a tenth of the lease.</summary>
     public async Task<bool> PostgresAnswersAsync(string name, CancellationToken cancellationToken)
     {
-        using var limit = new TimeLimit(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time, cancellationToken);
+        using var limit = new TimeLimit(new LeaderTiming(Config.Leader.Ttl).CleanStopTimeout, Time, cancellationToken);
         try
         {
             var upstream = UpstreamOf(name);

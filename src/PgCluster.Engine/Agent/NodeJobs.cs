@@ -150,7 +150,7 @@ internal sealed class NodeJobs(NodeContext node)
         catch (Exception e)
 #pragma warning restore CA1031
         {
-            node.LogDefect(e);
+            node.LogUnexpectedError(e);
             error = e;
         }
 

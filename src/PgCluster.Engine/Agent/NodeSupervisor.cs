@@ -38,7 +38,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public NodeSupervisor(
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
         IClusterPeers peers,
-        HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine,
+        HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine,
         IRoleHook? hook = null)
     {
         var config = membership.Config;
@@ -82,7 +82,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         {
             var regular = _node is { Intent.Starting: true, FoundRunning: false }
                 ? TimeSpan.FromMilliseconds(200)
-                : _node.Time.OnBeat(_node.Config.Agent.ProbeInterval);
+                : _node.Time.AlignToTick(_node.Config.Agent.ProbeInterval);
             return _situation.NextSilence is { } next && next > TimeSpan.Zero && next < regular ? next : regular;
         }
     }
@@ -90,14 +90,14 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>
     /// Restores the previous agent's state; null for none. Call it after that agent has stopped, and before <see cref="RunAsync"/>.
     /// </summary>
-    public void GoOnFrom(NodeMemory? memory)
+    public void ContinueFrom(NodeMemory? memory)
     {
         if (memory is not null)
         {
             _node.Memory = memory;
         }
 
-        _failsafe.GoOn();
+        _failsafe.AssumePromised();
     }
 
     /// <summary>Runs until cancelled. The server is left as it is.</summary>
@@ -125,21 +125,22 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// Returns when this agent has completed a round and has no unfinished work. A successor can then replace it without losing anything,
     /// including the leader lease, which the successor reacquires.
     /// </summary>
-    public override async Task UntilAtRestAsync(CancellationToken cancellationToken)
+    public override async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
     {
-        while (!_round.HasActed || !_node.Lease.CanBeRelieved || _node.Intent.StoppedFor is not null || !_failover.IsAtRest)
+        while (!_round.HasActed || !_node.Lease.CanHandOff || _node.Intent.StoppedFor is not null || !_failover.IsAtRest)
         {
             await Task.Delay(PollInterval, _node.Time, cancellationToken);
         }
     }
 
     /// <summary>
-    /// See <see cref="LeaderLease.AwaitRelief"/>. Call it after <see cref="RunAsync"/> has returned, and before the next agent can start.
+    /// See <see cref="LeaderLease.ExpectSuccessor"/>. Call it after <see cref="RunAsync"/> has returned, and before the next agent can
+    /// start.
     /// </summary>
-    public void AwaitRelief() => _node.Lease.AwaitRelief();
+    public void ExpectSuccessor() => _node.Lease.ExpectSuccessor();
 
-    /// <summary>See <see cref="LeaderLease.UntilRelievedAsync"/>.</summary>
-    public Task UntilRelievedAsync() => _node.Lease.UntilRelievedAsync();
+    /// <summary>See <see cref="LeaderLease.RenewUntilReplacedAsync"/>.</summary>
+    public Task RenewUntilReplacedAsync() => _node.Lease.RenewUntilReplacedAsync();
 
     /// <summary>
     /// Deletes the node's report from etcd. The server is left as it is, and a leader remains the leader until its lease expires.

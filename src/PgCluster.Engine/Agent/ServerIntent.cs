@@ -17,10 +17,10 @@ internal sealed record ServerIntent
     public string? StoppedFor { get; private init; }
 
     /// <summary>The process id of the last postmaster that a command stopped; 0 for none.</summary>
-    public int EndsOnCommand { get; private init; }
+    public int StoppedPostmaster { get; private init; }
 
     /// <summary>False if the exit of this postmaster is unexpected, so that the poolers must be paused.</summary>
-    public bool ExpectsEndOf(int postmaster) => StoppedFor is not null || StoppedByAgent || EndsOnCommand == postmaster;
+    public bool ExpectsExitOf(int postmaster) => StoppedFor is not null || StoppedByAgent || StoppedPostmaster == postmaster;
 
     public ServerIntent Inherit(NodeMemory memory) => this with { Starting = memory.Starting, StoppedByAgent = memory.StoppedByAgent };
 
@@ -31,15 +31,15 @@ internal sealed record ServerIntent
     public ServerIntent Stop() => this with { StoppedByAgent = true };
 
     /// <summary>A job begins to start the server. If it fails after the first round, a later round may still retry.</summary>
-    public ServerIntent TakeCharge() => Starting ? Stop() : this;
+    public ServerIntent BeginStart() => Starting ? Stop() : this;
 
-    public ServerIntent Restart(int postmaster) => this with { StoppedByAgent = true, EndsOnCommand = postmaster };
+    public ServerIntent Restart(int postmaster) => this with { StoppedByAgent = true, StoppedPostmaster = postmaster };
 
     public ServerIntent Started() => this with { StoppedByAgent = false };
 
     /// <summary>An operation stops the server. <paramref name="postmaster"/> is null if it had already done so.</summary>
     public ServerIntent StopFor(string operation, int? postmaster) =>
-        this with { StoppedFor = operation, EndsOnCommand = postmaster ?? EndsOnCommand };
+        this with { StoppedFor = operation, StoppedPostmaster = postmaster ?? StoppedPostmaster };
 
     /// <summary>The server is running again, as the primary or as a standby.</summary>
     public ServerIntent Settle() => this with { StoppedFor = null };

@@ -50,7 +50,7 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
     public RunningJob AsStandby(CancellationToken cancellationToken) => node.Jobs.Start(JobKinds.Start, null, async (job, token) =>
     {
         NodeLog.StartingServer(node.Logger, NodeRole.Standby);
-        node.Intend(i => i.TakeCharge());
+        node.Intend(i => i.BeginStart());
         try
         {
             var start = node.Server.Process.StartAsync(token);

@@ -38,11 +38,11 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         node.Cluster ??= state.Cluster;
         await VerifyMembersAsync(cancellationToken);
         node.WaitsFor = reading.WaitsFor;
-        node.Lease.Enforced = CrashRule.AnotherMayTakeOver(node.Config, node.Self) && !state.IsSuspended;
+        node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended;
 
         var leader = TrackLeader(state);
         var report = leader is null ? null : reading.LeaderReport;
-        node.LastSaidByLeader = report ?? node.LastSaidByLeader;
+        node.LastLeaderReport = report ?? node.LastLeaderReport;
         failsafe.Saw(leader);
         node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
         var unfit = await fitness.JudgeAsync(status, state, cancellationToken);
@@ -50,7 +50,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         {
             Job = job,
             Cluster = node.Cluster,
-            MayBegin = node.WaitsFor is null,
+            MayInitialize = node.WaitsFor is null,
             Leader = leader,
             HoldsLease = node.Lease.IsHeld,
             LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
@@ -66,7 +66,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             Starting = node.Intent.Starting,
             StoppedByAgent = node.Intent.StoppedByAgent,
             Stranded = node.StrandedSince != 0 && node.Time.GetElapsedTime(node.StrandedSince) > node.Config.Failover.FollowTimeout / 3,
-            OthersHadTheirChance = node.OthersHadTheirChance,
+            ElectionIsOverdue = node.ElectionIsOverdue,
             Unfit = unfit,
             Promised = failsafe.IsPromised,
             Mode = node.Config.Failover.Mode,

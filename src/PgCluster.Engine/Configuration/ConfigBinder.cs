@@ -31,7 +31,7 @@ internal static class ConfigBinder
         RefuseUnknownFlags(context);
 
         config = Complete(config, context);
-        foreach (var violation in ConfigRules.Check(config).Concat(BudgetRules.Check(config)))
+        foreach (var violation in ConfigRules.Check(config).Concat(TimeoutRules.Check(config)))
         {
             context.Problem(violation);
         }

@@ -3,7 +3,7 @@ using System.Net;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>What has to hold between options, time budgets apart (<see cref="BudgetRules"/>).</summary>
+/// <summary>What has to hold between options, time budgets apart (<see cref="TimeoutRules"/>).</summary>
 internal static class ConfigRules
 {
     /// <summary>The rules this configuration breaks; empty when all hold.</summary>

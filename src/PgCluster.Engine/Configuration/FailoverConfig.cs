@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>The budgets and limits of a failover. How the budgets nest is in <see cref="BudgetRules"/>.</summary>
+/// <summary>The budgets and limits of a failover. How the budgets nest is in <see cref="TimeoutRules"/>.</summary>
 internal sealed record FailoverConfig
 {
     /// <summary>What the agents do when the primary is gone.</summary>

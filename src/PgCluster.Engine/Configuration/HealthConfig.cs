@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>How the observers look at the nodes and agree on who is well. How the times nest is in <see cref="BudgetRules"/>.</summary>
+/// <summary>How the observers look at the nodes and agree on who is well. How the times nest is in <see cref="TimeoutRules"/>.</summary>
 internal sealed record HealthConfig
 {
     /// <summary>

@@ -15,7 +15,7 @@ internal sealed class DirectSqlNotice(int nodes)
     private bool _saidRefused;
 
     /// <summary>Takes in a look; what to tell people, null when nothing.</summary>
-    public string? Take(ServerLook look)
+    public string? Take(ServerProbeResult look)
     {
         if (look.Answer is ServerAnswer.Standby or ServerAnswer.Writes)
         {

@@ -74,7 +74,7 @@ internal sealed class HealthMonitor(
                 }
 
                 await TryWriteAsync(cancellationToken);
-                await Task.Delay(time.OnBeat(config.Health.Interval), time, cancellationToken);
+                await Task.Delay(time.AlignToTick(config.Health.Interval), time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -32,7 +32,7 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
         {
             // A removed node is no longer probed, so a split brain that involves it would never end.
             var now = time.GetElapsedTime(_origin);
-            var look = new ServerLook(gone, ServerAnswer.Silent, now, now, Detail: "it was removed from the cluster");
+            var look = new ServerProbeResult(gone, ServerAnswer.Silent, now, now, Detail: "it was removed from the cluster");
             await TakeAsync(look);
             await TakeAsync(look);
         }
@@ -72,7 +72,7 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
             }
         }
 
-        async Task TakeAsync(ServerLook look)
+        async Task TakeAsync(ServerProbeResult look)
         {
             if (_detector.Take(look) is { } change)
             {

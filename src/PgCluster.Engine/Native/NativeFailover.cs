@@ -56,7 +56,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             Guarded(PromoteAsync), pointOfNoReturn: true);
         ResumeSteps();
         Step(StepNames.Follow, $"configure the other nodes as standbys of {target}", standbys, Options.FollowTimeout,
-            ct => FollowAsync(standbys, target, ct), triesAgain: true);
+            ct => FollowAsync(standbys, target, ct), isRetried: true);
     }
 
     protected override async Task<string> LockAsync(CancellationToken cancellationToken)

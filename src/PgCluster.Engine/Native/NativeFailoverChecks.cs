@@ -72,7 +72,7 @@ internal static class NativeFailoverChecks
                 $"synchronous standbys: {string.Join(", ", synchronous)} (synchronous_standby_names = '{policy}')"),
         };
 
-        foreach (var check in WhatStaysBehind.Checks(view, primary, target, request))
+        foreach (var check in FailoverSideEffects.Checks(view, primary, target, request))
         {
             yield return check;
         }

@@ -62,7 +62,7 @@ internal sealed class NativeManager : IClusterManager
     public string? WhyNotReady(ClusterView view, NodeObservation node) => null;
 
     public Task UntilSuspendedAsync(ClusterScope cluster, ClusterSuspension suspension, CancellationToken cancellationToken) =>
-        GuardWait.UntilOffAsync(cluster.Store, cluster.Config, suspension, cluster.Time, cancellationToken);
+        WatchdogDisarmWait.WaitUntilDisarmedAsync(cluster.Store, cluster.Config, suspension, cluster.Time, cancellationToken);
 
     public Task<ClusterSuspension?> ResumeAsync(
         ClusterScope cluster, Func<Task<ClusterSuspension?>> end, CancellationToken cancellationToken) => end();

@@ -130,5 +130,5 @@ internal sealed record PoolerObservation(PoolerInfo Pooler, ProxyReport? Proxy, 
     public string Name => Pooler.Name;
 
     /// <summary>True when a planned failover or a restart of the primary pauses this pooler.</summary>
-    public bool IsToPause => Pooler is { State: PoolerState.Active, Obstacle: null };
+    public bool ShouldPause => Pooler is { State: PoolerState.Active, Obstacle: null };
 }

@@ -47,7 +47,7 @@ internal interface IPacemaker
     bool HasLockFile(string temporaryDirectory);
 
     /// <summary>Makes it, so that the resource agent does not start the server; success when it is there.</summary>
-    void MakeLockFile(string temporaryDirectory);
+    void CreateLockFile(string temporaryDirectory);
 
     /// <summary>Removes it; success when there is none.</summary>
     void RemoveLockFile(string temporaryDirectory);

@@ -88,7 +88,7 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     public async Task ClearMoveAsync(CancellationToken cancellationToken)
     {
         var roles = await _node.RolesAsync(cancellationToken);
-        await _cleanups.TakeBackAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken);
+        await _cleanups.RevertAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken);
     }
 
     public async Task SetStandbyAsync(OperationToken operation, string node, CancellationToken cancellationToken)

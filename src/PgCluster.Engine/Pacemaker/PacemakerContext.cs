@@ -40,5 +40,5 @@ internal sealed class PacemakerContext(
 
     public override void LogFailure(PgClusterException error) => PacemakerLog.RoundFailed(Logger, error.Reason, error.Message);
 
-    public override void LogDefect(Exception error) => PacemakerLog.Defect(Logger, error);
+    public override void LogUnexpectedError(Exception error) => PacemakerLog.Defect(Logger, error);
 }

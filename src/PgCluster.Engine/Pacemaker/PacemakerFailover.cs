@@ -182,7 +182,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             {
                 Primary = name;
                 return $"{cleared}; {name} is {(name == Plan.From ? "still " : "")}the primary, "
-                    + $"and {await LeadToAsync(Config.Node(name), cancellationToken)}";
+                    + $"and {await RepointToAsync(Config.Node(name), cancellationToken)}";
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);

@@ -168,7 +168,7 @@ internal static class PacemakerFailoverChecks
         foreach (var check in primary.IsPgcm
             ? UnseenOnPrimary(primary, request)
             : [
-                .. WhatStaysBehind.Checks(view, primary, target, request), ArchiveChecks.Archiver(primary, options),
+                .. FailoverSideEffects.Checks(view, primary, target, request), ArchiveChecks.Archiver(primary, options),
                 FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options)
             ])
         {

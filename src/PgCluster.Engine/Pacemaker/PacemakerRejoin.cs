@@ -51,7 +51,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         catch (PgClusterException)
         {
             // The lock file of a server that is not as it should be keeps Pacemaker from starting it.
-            await cleanups.TakeBackAsync(standby, cancellationToken);
+            await cleanups.RevertAsync(standby, cancellationToken);
             throw;
         }
     }
@@ -77,7 +77,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     {
         // The resource agent removes its own where a server was the last of its partition, and would start what is half rewound when this
         // agent dies.
-        node.Pacemaker.MakeLockFile(resource.TemporaryDirectory);
+        node.Pacemaker.CreateLockFile(resource.TemporaryDirectory);
         try
         {
             return await node.Server.StandbySource.RewindAsync(upstream, plan.KeepCopy, cancellationToken);
@@ -92,7 +92,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     private async Task StartAsync(PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
     {
         node.Pacemaker.RemoveLockFile(resource.TemporaryDirectory);
-        await cleanups.TakeBackAsync(standby, cancellationToken);
+        await cleanups.RevertAsync(standby, cancellationToken);
         await node.Pacemaker.RefreshAsync(resource.Name, node.Self.Name, cancellationToken);
         await WaitAsync("start", s => s.State == NodeState.Running, cancellationToken);
     }

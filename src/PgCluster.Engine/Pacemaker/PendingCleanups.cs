@@ -68,7 +68,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
         var record = PendingCleanup.FromJson((await node.Store.GetAsync(cleanup.Key, budget.Token))?.Value);
         if (record is null || (record == cleanup && await IsDueAsync(cleanup, budget.Token)))
         {
-            await TakeBackAsync(cleanup, budget.Token);
+            await RevertAsync(cleanup, budget.Token);
             PacemakerLog.TakenBack(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
             throw Gone(cleanup);
         }
@@ -78,7 +78,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
     }
 
     /// <summary>Takes something back, and strikes it out after that.</summary>
-    public async Task TakeBackAsync(PendingCleanup cleanup, CancellationToken cancellationToken)
+    public async Task RevertAsync(PendingCleanup cleanup, CancellationToken cancellationToken)
     {
         await SetAsync(cleanup, false, cancellationToken);
         await node.Store.DeleteAsync(cleanup.Key, cancellationToken);
@@ -112,7 +112,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
         {
             foreach (var cleanup in await DueAsync(cancellationToken))
             {
-                await TakeBackAsync(cleanup, cancellationToken);
+                await RevertAsync(cleanup, cancellationToken);
                 PacemakerLog.TakenBack(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
             }
         }

@@ -291,7 +291,7 @@ internal sealed class PauseLeases(
     }
 
     /// <summary>Restores the state that a predecessor handed off. Call it before serving any request.</summary>
-    public void GoOnWith(KeptPause kept)
+    public void RestoreFrom(KeptPause kept)
     {
         lock (_sync)
         {

@@ -25,7 +25,7 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
     public async Task<PoolerGroup> ReadAsync(CancellationToken cancellationToken)
     {
         var redirect = await store.GetRedirectAsync(cancellationToken);
-        return redirect is { LeadsAway: true }
+        return redirect is { PointsOutsideCluster: true }
             ? PoolerGroup.None(peers)
             : await PoolerGroup.FindAsync(store, peers, config, cancellationToken);
     }
@@ -48,7 +48,7 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
                 // Ignored: a pause skips unreachable poolers too.
             }
 
-            await Task.Delay(time.OnBeat(isPrepared ? Interval : Retry), time, cancellationToken)
+            await Task.Delay(time.AlignToTick(isPrepared ? Interval : Retry), time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -161,7 +161,7 @@ internal sealed class PoolerFollower(
             while (true)
             {
                 databases = await console.ShowDatabasesAsync(limit.Token);
-                var strays = target.StraysAmong(databases);
+                var strays = target.DescribeMismatches(databases);
                 if (strays.Length == 0)
                 {
                     break;

@@ -41,7 +41,7 @@ internal sealed class PoolerProbe(
     }
 
     /// <summary>Describes a pooler that responded.</summary>
-    internal static PoolerInfo Describe(PoolerIdentity identity, PoolerSight sight, PauseStatus pause)
+    internal static PoolerInfo Describe(PoolerIdentity identity, PoolerConsoleState sight, PauseStatus pause)
     {
         if (sight.IsEnding)
         {
@@ -86,7 +86,7 @@ internal sealed class PoolerProbe(
         };
     }
 
-    private static string? ObstacleOf(PoolerSight sight) => sight switch
+    private static string? ObstacleOf(PoolerConsoleState sight) => sight switch
     {
         { SharesPort: true } =>
             $"several PgBouncer processes may share its port (so_reuseport), and a pause over TCP would reach only one of them; "

@@ -35,7 +35,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     public void Begin() => _pauses = PauseAllAsync();
 
     /// <summary>Completes when every pooler has paused or failed to. Never throws.</summary>
-    public async Task StandsAsync() =>
+    public async Task WaitUntilPausedAsync() =>
         await Task.WhenAll((await _pauses).Select(pause => pause.Call)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>

@@ -48,7 +48,7 @@ internal sealed class TemplateWatch(
                 return;
             }
 
-            await Task.Delay(timeProvider.OnBeat(Interval), timeProvider, cancellationToken)
+            await Task.Delay(timeProvider.AlignToTick(Interval), timeProvider, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -54,5 +54,5 @@ internal interface IPoolerConsole : IAsyncDisposable
     Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken);
 
     /// <summary>Reads the pooler's whole state over a new connection.</summary>
-    Task<PoolerSight> LookAsync(CancellationToken cancellationToken);
+    Task<PoolerConsoleState> LookAsync(CancellationToken cancellationToken);
 }

@@ -10,7 +10,7 @@ internal interface IServerProbe : IAsyncDisposable
     /// Checks whether a server accepts writes. The result's times are zero. Errors are returned in the result, not thrown.
     /// </summary>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
-    Task<ServerLook> LookAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken);
+    Task<ServerProbeResult> LookAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken);
 
     /// <summary>Reads the settings that the agent's report does not include.</summary>
     /// <exception cref="PgClusterException">

@@ -25,7 +25,7 @@ internal enum NodeAction
     ReleaseLeadership,
 
     /// <summary>Continue an unfinished automatic failover whose election this node has won.</summary>
-    FinishTakeover,
+    FinishPromotion,
 
     /// <summary>There is no leader: hold an election.</summary>
     Elect,
@@ -100,7 +100,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     public ClusterIdentity? Cluster { get; init; }
 
     /// <summary>True when <see cref="FirstStartRule"/> lets the agents initialize the cluster automatically.</summary>
-    public bool MayBegin { get; init; }
+    public bool MayInitialize { get; init; }
 
     /// <summary>The leader according to etcd; null when there is none.</summary>
     public LeaderRecord? Leader { get; init; }
@@ -148,7 +148,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     public bool Stranded { get; init; }
 
     /// <summary>True when there has been no leader for long enough that another node could have been elected.</summary>
-    public bool OthersHadTheirChance { get; init; }
+    public bool ElectionIsOverdue { get; init; }
 
     /// <summary>failover.mode.</summary>
     public FailoverMode Mode { get; init; } = FailoverMode.Automatic;
@@ -169,8 +169,8 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     public bool AwaitsLastLeader => Leader is null && LastLeader?.MayBeReplacedBy(Self) == false;
 
     /// <summary>True when an automatic failover is overdue, and this node has neither a standby nor the last leader's data.</summary>
-    public bool IsLeftWithoutLeader => this is { Leader: null, OthersHadTheirChance: true, Mode: FailoverMode.Automatic, Suspended: false }
-        && !Locked && (Server.Data == DataDirectoryState.Empty || (Server.Role == NodeRole.Primary && AnotherOutranks));
+    public bool IsLeftWithoutLeader => this is { Leader: null, ElectionIsOverdue: true, Mode: FailoverMode.Automatic, Suspended: false }
+        && !Locked && (Server.Data == DataDirectoryState.Empty || (Server.Role == NodeRole.Primary && IsSuperseded));
 
     /// <summary>True while an operation is in progress. The operation then chooses each standby's upstream.</summary>
     public bool OperationRuns => Locked && Decision is { State: DecisionState.Running };
@@ -184,7 +184,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>
     /// True when etcd names another node as leader, as promoted, or as last leader, and this server has no later timeline.
     /// </summary>
-    public bool AnotherOutranks =>
+    public bool IsSuperseded =>
         (Leader is { } leader && leader.Node != Self)
         || (Decision is { State: DecisionState.Promoted } decided && decided.Target != Self && decided.Timeline > Server.Timeline)
         || (Leader is null && LastLeader is { } last && last.Node != Self && last.Timeline >= Server.Timeline);
@@ -207,7 +207,7 @@ internal static class NodeRule
         : s.Job.OnlyStarts() ? DuringStart(WithoutJob(s))
 
         // The job owns the data directory, so a probe may show any state. Only a second primary needs immediate action.
-        : s is { IsForeign: false, AnotherOutranks: true, Server: { Role: NodeRole.Primary, State: NodeState.Running } } ? NodeAction.Fence
+        : s is { IsForeign: false, IsSuperseded: true, Server: { Role: NodeRole.Primary, State: NodeState.Running } } ? NodeAction.Fence
         : NodeAction.None;
 
     /// <summary>
@@ -255,12 +255,12 @@ internal static class NodeRule
             Job: null, IsInitialized: true, IsForeign: false,
             Server: { Role: NodeRole.Primary, PostmasterPid: 0, Data: DataDirectoryState.Cluster }
         }
-        && (s.AnotherOutranks || s.IsBeingFenced
+        && (s.IsSuperseded || s.IsBeingFenced
             || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
 
     private static NodeAction WithoutJob(NodeSituation s) =>
         s.IsForeign ? NodeAction.LeaveAlone
-        : !s.IsInitialized && !s.MayBegin ? NodeAction.Wait
+        : !s.IsInitialized && !s.MayInitialize ? NodeAction.Wait
         : s.Server.Restoring ? BeingRestored(s)
         : s.Server is { Deposed: true, PostmasterPid: > 0 } ? NodeAction.StopDeposed
         : s.HoldsLease && (s.Server.State is NodeState.Starting or NodeState.Unknown || s.Server.Role == NodeRole.Standby)
@@ -314,7 +314,7 @@ internal static class NodeRule
         s.LeaderIsPrimary && !s.OperationRuns && !s.Suspended ? NodeAction.Rejoin : NodeAction.None;
 
     private static NodeAction RunningPrimary(NodeSituation s) =>
-        s.AnotherOutranks ? NodeAction.Fence
+        s.IsSuperseded ? NodeAction.Fence
         : PrimaryStartRule.HasGoneBack(s.Self, s.Server, s.LastLeader) ? NodeAction.FenceOutdated
         : !s.HoldsLease || s.Leader is null ? NodeAction.Lead
         : s.PublishedNode != s.Self ? NodeAction.Publish
@@ -326,19 +326,19 @@ internal static class NodeRule
     {
         // A server that an operator stopped stays down.
         var mayStart = s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended);
-        return s.AnotherOutranks ? (mayStart && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.None)
+        return s.IsSuperseded ? (mayStart && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.None)
             : s.Starting && s.Decision is { State: DecisionState.Running } d && d.From == s.Self ? NodeAction.Settle
             : s.HoldsLease ? (mayStart ? NodeAction.Recover : s.Suspended ? NodeAction.None : NodeAction.ReleaseLeadership)
             : !mayStart || s.IsBeingFenced ? NodeAction.None
             : s.Leader is not null ? NodeAction.Recover
-            : s.Starting || s.OthersHadTheirChance ? NodeAction.LeadAgain
+            : s.Starting || s.ElectionIsOverdue ? NodeAction.LeadAgain
             : NodeAction.None;
     }
 
     private static NodeAction RunningStandby(NodeSituation s) => s.Leader switch
     {
         { } leader when leader.Node == s.Self =>
-            IsAsElected(s, leader) ? NodeAction.FinishTakeover : s.HoldsLease ? NodeAction.ReleaseLeadership : NodeAction.None,
+            IsAsElected(s, leader) ? NodeAction.FinishPromotion : s.HoldsLease ? NodeAction.ReleaseLeadership : NodeAction.None,
         { } =>
             !s.LeaderStreams || s.OperationRuns ? NodeAction.None : s.Stranded && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.Follow,
         null => s.Mode == FailoverMode.Manual || s.Suspended || s.Promised || s.LastLeader is null || s.OperationFences ? NodeAction.None
@@ -355,7 +355,8 @@ internal static class NodeRule
     /// </summary>
     private static bool IsAsElected(NodeSituation s, LeaderRecord leader) =>
         leader.Timeline > s.Server.Timeline && s.LastLeader?.Flushed is null && !(s.Server.Lsn < s.LastLeader?.Lsn)
-        && s.OwnPolicy?.AsksTheSameAs(SynchronousPolicyRecord.Parse(s.Self, leader.Timeline, s.Server.SynchronousStandbyNames)) != false;
+        && s.OwnPolicy?.RequiresTheSameAs(SynchronousPolicyRecord.Parse(s.Self, leader.Timeline, s.Server.SynchronousStandbyNames))
+            != false;
 
     private static NodeAction StandbyThatIsDown(NodeSituation s) =>
         !(s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended)) ? NodeAction.None

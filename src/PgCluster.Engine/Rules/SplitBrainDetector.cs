@@ -11,10 +11,10 @@ namespace PgCluster.Engine.Rules;
 internal sealed class SplitBrainDetector
 {
     private readonly Dictionary<string, Span> _spans = new(StringComparer.Ordinal);
-    private readonly SortedDictionary<string, ServerLook> _writers = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, ServerProbeResult> _writers = new(StringComparer.Ordinal);
 
     /// <summary>Processes a probe, and returns the resulting change or null. Each node's probes must arrive in order.</summary>
-    public SplitBrainChange? Take(ServerLook probe)
+    public SplitBrainChange? Take(ServerProbeResult probe)
     {
         var span = _spans[probe.Node] = Next(_spans.GetValueOrDefault(probe.Node), probe);
         if (probe.Answer == ServerAnswer.Writes)
@@ -39,7 +39,7 @@ internal sealed class SplitBrainDetector
         return new SplitBrainChange(before, Over: true, DescribeExit(probe));
     }
 
-    private SplitBrainChange? Writes(ServerLook probe, Span span)
+    private SplitBrainChange? Writes(ServerProbeResult probe, Span span)
     {
         if (_writers.ContainsKey(probe.Node))
         {
@@ -61,7 +61,7 @@ internal sealed class SplitBrainDetector
         return new SplitBrainChange([.. _writers.Values], Over: false, Describe(_writers.Values));
     }
 
-    private static Span Next(Span? before, ServerLook probe) => probe.Answer switch
+    private static Span Next(Span? before, ServerProbeResult probe) => probe.Answer switch
     {
         ServerAnswer.Writes when before is { Last: { Answer: ServerAnswer.Writes } last } && last.Timeline == probe.Timeline =>
             before with { Until = probe.StartedAt, Last = probe },
@@ -72,11 +72,11 @@ internal sealed class SplitBrainDetector
         _ => new Span(probe.EndedAt, null, probe, (before?.MissedProbes ?? 0) + 1),
     };
 
-    private static string Describe(IEnumerable<ServerLook> writers) => string.Join(
+    private static string Describe(IEnumerable<ServerProbeResult> writers) => string.Join(
         ", ",
         writers.Select(w => string.Create(CultureInfo.InvariantCulture, $"{w.Node} accepts writes on timeline {w.Timeline} at {w.Lsn}")));
 
-    private static string DescribeExit(ServerLook probe) =>
+    private static string DescribeExit(ServerProbeResult probe) =>
         probe.Answer == ServerAnswer.Standby ? $"{probe.Node} is now a standby" : $"{probe.Node} no longer responds: {probe.Detail}";
 
     /// <summary>The span in which a server is proven to have accepted writes.</summary>
@@ -84,7 +84,7 @@ internal sealed class SplitBrainDetector
     /// <param name="Until">When the latest such probe was sent; null when there was only one.</param>
     /// <param name="Last">The latest probe.</param>
     /// <param name="MissedProbes">The number of consecutive probes without a response.</param>
-    private sealed record Span(TimeSpan Since, TimeSpan? Until, ServerLook Last, int MissedProbes)
+    private sealed record Span(TimeSpan Since, TimeSpan? Until, ServerProbeResult Last, int MissedProbes)
     {
         public bool Overlaps(Span other) =>
             Until is { } until && other.Until is { } otherUntil && Since <= otherUntil && other.Since <= until;
@@ -114,11 +114,11 @@ internal enum ServerAnswer
 /// <param name="Timeline">The server's timeline; 0 unless it accepts writes.</param>
 /// <param name="Lsn">The server's write position; null unless it accepts writes.</param>
 /// <param name="Detail">The reason for a missing response; empty when the server responded.</param>
-internal sealed record ServerLook(
+internal sealed record ServerProbeResult(
     string Node, ServerAnswer Answer, TimeSpan StartedAt, TimeSpan EndedAt, int Timeline = 0, Lsn? Lsn = null, string Detail = "");
 
 /// <summary>The beginning, a change or the end of a split brain.</summary>
 /// <param name="Writers">The latest probe of each node that accepts writes. At the end, the nodes that did.</param>
 /// <param name="Over">True when at most one of them still accepts writes.</param>
 /// <param name="Evidence">The explanation for users.</param>
-internal sealed record SplitBrainChange(IReadOnlyList<ServerLook> Writers, bool Over, string Evidence);
+internal sealed record SplitBrainChange(IReadOnlyList<ServerProbeResult> Writers, bool Over, string Evidence);

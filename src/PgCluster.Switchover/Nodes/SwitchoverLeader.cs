@@ -35,7 +35,7 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
 
     public CancellationToken CalledOff => _calledOff.Token;
 
-    public string? CalledOffBecause { get; private set; }
+    public string? CancellationReason { get; private set; }
 
     public async Task<string> BeginAsync(CancellationToken cancellationToken)
     {
@@ -126,7 +126,7 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         var view = await _node.WaitUntilAsync(v => !v.IsRunning, _over.Token).ConfigureAwait(false);
         if (view.State != SwitchoverState.Done)
         {
-            CalledOffBecause = view.LastError.Length > 0 ? $"the move was cancelled: {view.LastError}" : "the move was cancelled";
+            CancellationReason = view.LastError.Length > 0 ? $"the move was cancelled: {view.LastError}" : "the move was cancelled";
             await _calledOff.CancelAsync().ConfigureAwait(false);
         }
     }
@@ -151,7 +151,7 @@ internal interface ISwitchoverParticipants : IAsyncDisposable
     CancellationToken CalledOff { get; }
 
     /// <summary>Why, once <see cref="CalledOff"/> is cancelled; null before.</summary>
-    string? CalledOffBecause { get; }
+    string? CancellationReason { get; }
 
     /// <summary>Gathers the nodes, becomes the leader and begins.</summary>
     Task<string> BeginAsync(CancellationToken cancellationToken);

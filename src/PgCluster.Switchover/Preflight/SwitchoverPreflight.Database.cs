@@ -43,11 +43,11 @@ internal static partial class SwitchoverPreflight
             : Pass("SchemaChanges", NoProblem);
 
         var made = options.CopyRoles ? RoleTransfer.Missing(source.Roles, target.Roles) : [];
-        var brings = DatabaseMove.BringsSettings(options);
+        var brings = DatabaseMove.CopiesSettings(options);
         yield return Some("DatabaseSettings", CheckStatus.Warning,
             [.. source.Settings.Except(target.Settings)
-                .Where(s => s.IsWantedBy(options) && !made.Any(s.HoldsEverywhereFor)
-                    && !(brings && target.Superuser && s.IsBroughtTo(target.Settings)))
+                .Where(s => s.IsWantedBy(options) && !made.Any(s.IsServerWideFor)
+                    && !(brings && target.Superuser && s.IsCopiedTo(target.Settings)))
                 .Select(s => s.Name)],
             "database settings and privileges of the source that are missing or different on the target"
             + (brings && !target.Superuser ? $", and are copied only if role {target.User} may set them" : ""),

@@ -41,10 +41,10 @@ internal sealed class DatabaseMove(
     private string LagUnit => definition.Engine == SwitchoverEngine.Changelog ? "rows" : "bytes";
 
     /// <summary>Only with the whole schema: a target that gets some schemas may serve others too.</summary>
-    public static bool BringsSettings(SwitchoverOptions options) => options is { CopySchema: true, Schemas.Count: 0 };
+    public static bool CopiesSettings(SwitchoverOptions options) => options is { CopySchema: true, Schemas.Count: 0 };
 
     /// <summary>Makes the plan for a move between two databases, each named as host:port/database.</summary>
-    public OperationPlan Decide(string from, string to, IReadOnlyList<PreflightCheck> checks) => MakePlan(
+    public OperationPlan Decide(string from, string to, IReadOnlyList<PreflightCheck> checks) => CreatePlan(
         new OperationPlan
         {
             Kind = definition.Rollback ? OperationKinds.DatabaseMoveRollback : OperationKinds.DatabaseMove,
@@ -94,53 +94,55 @@ internal sealed class DatabaseMove(
         if (Options.CopyRoles)
         {
             WatchedStep(
-                "roles", "create the missing roles on the target server", to, limits.GuardLockTimeout, ct => Site.BringRolesAsync(ct));
+                "roles", "create the missing roles on the target server", to, limits.GuardLockTimeout,
+                ct => Site.CreateMissingRolesAsync(ct));
         }
 
         if (Options.CopySchema)
         {
-            WatchedStep("schema", "create tables and types on the target", to, NoHurry, ct => Site.BringSchemaAsync(ct));
+            WatchedStep("schema", "create tables and types on the target", to, UnlimitedTimeout, ct => Site.CopySchemaAsync(ct));
         }
 
-        if (BringsSettings(Options))
+        if (CopiesSettings(Options))
         {
             WatchedStep(
                 "settings", "copy the database's settings and privileges", to, limits.GuardLockTimeout,
-                ct => Site.BringSettingsAsync(ct));
+                ct => Site.CopySettingsAsync(ct));
         }
 
         WatchedStep(
-            StepNames.Track, $"start recording changes on the source (engine {definition.Engine})", from, NoHurry,
+            StepNames.Track, $"start recording changes on the source (engine {definition.Engine})", from, UnlimitedTimeout,
             ct => Rows.TrackAsync(ct));
         WatchedStep(
-            "copy", $"copy all rows with {Options.Jobs} parallel jobs", to, NoHurry,
+            "copy", $"copy all rows with {Options.Jobs} parallel jobs", to, UnlimitedTimeout,
             ct => Rows.CopyAsync(new CopyProgress(Nodes, _progress), ct));
         if (Options.CopySchema)
         {
-            WatchedStep("indexes", "build indexes, constraints and triggers", to, NoHurry, ct => Site.FinishSchemaAsync(ct));
+            WatchedStep("indexes", "build indexes, constraints and triggers", to, UnlimitedTimeout, ct => Site.FinishSchemaAsync(ct));
         }
 
-        WatchedStep("analyze", "analyze the tables and refresh materialized views", to, NoHurry, ct => Site.AnalyzeAsync(ct));
-        WatchedStep("compare", "compare the object definitions of source and target", to, NoHurry, ct => Site.CompareAsync(ct));
+        WatchedStep("analyze", "analyze the tables and refresh materialized views", to, UnlimitedTimeout, ct => Site.AnalyzeAsync(ct));
+        WatchedStep("compare", "compare the object definitions of source and target", to, UnlimitedTimeout, ct => Site.CompareAsync(ct));
     }
 
     /// <summary>Their undos run after writers were released, and so may take their time.</summary>
     private void AddCatchUpSteps(string from, string to)
     {
-        WatchedStep("objects", "copy the large objects", to, NoHurry, ct => Site.CopyLargeObjectsAsync(ct));
-        WatchedStep("guard", "create the triggers that reject writes after the cutover", from, NoHurry, ct => Site.GuardAsync(ct));
+        WatchedStep("objects", "copy the large objects", to, UnlimitedTimeout, ct => Site.CopyLargeObjectsAsync(ct));
+        WatchedStep("guard", "create the triggers that reject writes after the cutover", from, UnlimitedTimeout, ct => Site.GuardAsync(ct));
         WatchedStep(
-            "catchup", $"apply changes until the lag is at most {Options.MaxLag} {LagUnit}", to, NoHurry, ct => Rows.CatchUpAsync(ct));
+            "catchup", $"apply changes until the lag is at most {Options.MaxLag} {LagUnit}", to, UnlimitedTimeout,
+            ct => Rows.CatchUpAsync(ct));
         if (Options.Verify != SwitchoverVerify.None)
         {
-            WatchedStep("verify", $"compare the rows of source and target ({Options.Verify}); blocks writes briefly", to, NoHurry,
+            WatchedStep("verify", $"compare the rows of source and target ({Options.Verify}); blocks writes briefly", to, UnlimitedTimeout,
                 ct => Site.VerifyAsync(Rows.DrainAsync, ct));
         }
 
-        GuardedStep("prepare", "disable the source's subscriptions and cancel autovacuum", [from], NoHurry,
+        GuardedStep("prepare", "disable the source's subscriptions and cancel autovacuum", [from], UnlimitedTimeout,
             ct => Site.PrepareStopAsync(ct), undo: ("enable the subscriptions", ct => Site.UndoPrepareStopAsync(ct)));
         WatchedStep(
-            "catchup", "apply the latest changes", to, NoHurry, ct => Rows.CatchUpAsync(ct),
+            "catchup", "apply the latest changes", to, UnlimitedTimeout, ct => Rows.CatchUpAsync(ct),
             undo: ("resume replication to the target", FollowAgainAsync));
     }
 
@@ -310,7 +312,7 @@ internal sealed class DatabaseMove(
     }
 
     private string? WhyOff() =>
-        Nodes.CalledOff.IsCancellationRequested ? Nodes.CalledOffBecause ?? "the move was cancelled"
+        Nodes.CalledOff.IsCancellationRequested ? Nodes.CancellationReason ?? "the move was cancelled"
         : StopLost.IsCancellationRequested ? "a pooler is no longer paused"
         : Site.FenceLost.IsCancellationRequested ? "the session that held the table locks was lost"
         : null;

@@ -97,7 +97,7 @@ internal sealed class Direction : IAsyncDisposable
             : run;
     }
 
-    internal async Task<bool> LeadsToTargetAsync(SwitchoverDefinition run, CancellationToken cancellationToken) =>
+    internal async Task<bool> HasSameTargetAsync(SwitchoverDefinition run, CancellationToken cancellationToken) =>
         await ReadTargetAsync(cancellationToken).ConfigureAwait(false) is { } target && (run.TargetId ?? target.DbId) == target.DbId;
 
     /// <summary>
@@ -111,8 +111,8 @@ internal sealed class Direction : IAsyncDisposable
             return RunLinks.Of(source.RunId ?? throw NotPrepared(), IsHome, flowing: true);
         }
 
-        if (InterruptedIn(source) is { } before && definition.GoesOnWith(before)
-            && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
+        if (InterruptedIn(source) is { } before && definition.CanResumeFrom(before)
+            && await HasSameTargetAsync(before, cancellationToken).ConfigureAwait(false))
         {
             return RunLinks.Of(source.RunId!.Value);
         }

@@ -25,13 +25,13 @@ internal interface ISwitchoverSite : IAsyncDisposable
         Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken);
 
     /// <summary>Makes the roles that the target's server lacks.</summary>
-    Task<string> BringRolesAsync(CancellationToken cancellationToken);
+    Task<string> CreateMissingRolesAsync(CancellationToken cancellationToken);
 
     /// <summary>Brings over what has to be there before the rows.</summary>
-    Task<string> BringSchemaAsync(CancellationToken cancellationToken);
+    Task<string> CopySchemaAsync(CancellationToken cancellationToken);
 
     /// <summary>Brings over the settings and rights of the database itself.</summary>
-    Task<string> BringSettingsAsync(CancellationToken cancellationToken);
+    Task<string> CopySettingsAsync(CancellationToken cancellationToken);
 
     /// <summary>Brings over what is better built after the rows.</summary>
     Task<string> FinishSchemaAsync(CancellationToken cancellationToken);

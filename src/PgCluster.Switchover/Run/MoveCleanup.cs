@@ -77,7 +77,7 @@ internal sealed class MoveCleanup(Direction way, SwitchoverLimits limits, TimePr
         await RefusalTriggers.RemoveAsync(connection, time, cancellationToken).ConfigureAwait(false);
 
         // The rows of another target are not that run's.
-        if (!await way.LeadsToTargetAsync(definition, cancellationToken).ConfigureAwait(false))
+        if (!await way.HasSameTargetAsync(definition, cancellationToken).ConfigureAwait(false))
         {
             return;
         }

@@ -18,7 +18,7 @@ internal sealed record SwitchoverDefinition(SwitchoverOptions Options, Switchove
 
     /// <summary>Whether what a run of another definition has copied can be gone on with: the same tables, carried the same way.</summary>
     /// <param name="other">The definition of the interrupted run.</param>
-    public bool GoesOnWith(SwitchoverDefinition? other) => other is { Rollback: false } && !Rollback && other.Engine == Engine
+    public bool CanResumeFrom(SwitchoverDefinition? other) => other is { Rollback: false } && !Rollback && other.Engine == Engine
         && other.Options.Schemas.SequenceEqual(Options.Schemas) && other.Options.ExcludedTables.SequenceEqual(Options.ExcludedTables);
 
     public string ToJson() => JsonSerializer.Serialize(this, SwitchoverJson.Default.SwitchoverDefinition);

@@ -103,16 +103,16 @@ internal sealed class SwitchoverSite(
         Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken) =>
         new LockWaits(databases, time).WatchAsync(work, patience, report, cancellationToken);
 
-    public Task<string> BringRolesAsync(CancellationToken cancellationToken) =>
+    public Task<string> CreateMissingRolesAsync(CancellationToken cancellationToken) =>
         RoleTransfer.BringAsync(databases.Source, databases.Target, trial: false, cancellationToken);
 
-    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) =>
+    public Task<string> CopySettingsAsync(CancellationToken cancellationToken) =>
         DatabaseSettings.BringAsync(databases, Options, cancellationToken);
 
     public Task<string> AnalyzeAsync(CancellationToken cancellationToken) =>
         TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
 
-    public async Task<string> BringSchemaAsync(CancellationToken cancellationToken)
+    public async Task<string> CopySchemaAsync(CancellationToken cancellationToken)
     {
         // It came over whole or not at all, so one look tells what an interrupted run has done.
         var target = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);

@@ -62,7 +62,7 @@ internal static class DatabaseSettings
         var name = await Sql.ScalarAsync(databases.Target, "SELECT quote_ident(current_database())", cancellationToken)
             .ConfigureAwait(false);
         var refused = new Dictionary<string, string>();
-        foreach (var setting in wanted.Where(s => s.IsBroughtTo(there)))
+        foreach (var setting in wanted.Where(s => s.IsCopiedTo(there)))
         {
             try
             {
@@ -94,10 +94,10 @@ internal sealed record DatabaseSetting(string Name, string Command, string Value
     public bool IsWantedBy(SwitchoverOptions options) => !(options.NoOwner && Name == "the owner");
 
     /// <summary>Whether a run sets it: what the target has a value of its own for stays.</summary>
-    public bool IsBroughtTo(IEnumerable<DatabaseSetting> target) => Command.Length > 0 && target.All(s => s.Name != Name);
+    public bool IsCopiedTo(IEnumerable<DatabaseSetting> target) => Command.Length > 0 && target.All(s => s.Name != Name);
 
     /// <summary>Whether it is that role's, in every database.</summary>
-    public bool HoldsEverywhereFor(string role) => Command.Length == 0 && Name.Split(' ', 2)[1] == $"of role {role} on the whole server";
+    public bool IsServerWideFor(string role) => Command.Length == 0 && Name.Split(' ', 2)[1] == $"of role {role} on the whole server";
 
     public override string ToString() => Name;
 }

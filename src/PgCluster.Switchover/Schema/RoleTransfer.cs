@@ -88,7 +88,7 @@ internal static class RoleTransfer
             .. await ReadAsync(Statements).ConfigureAwait(false),
             .. withVerifiers ? await ReadAsync(Verifiers).ConfigureAwait(false) : [],
             .. roles.SelectMany(role =>
-                settings.Where(s => s.HoldsEverywhereFor(role)).Select(s => (role, $"ALTER ROLE {TableName.Quote(role)} {s.Value}"))),
+                settings.Where(s => s.IsServerWideFor(role)).Select(s => (role, $"ALTER ROLE {TableName.Quote(role)} {s.Value}"))),
         ];
 
         Task<List<(string, string)>> ReadAsync(string sql) => Sql.QueryAsync(

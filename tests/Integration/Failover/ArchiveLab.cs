@@ -45,7 +45,7 @@ public sealed class ArchiveLab : ClusterLab
     {
         const ulong Segment = 1 << 24;
         var (timeline, last) = WalSegment.Parse(await AskAsync(primary, TestArchive.SwitchSql), Segment)!.Value;
-        var history = OwnWal.ReadHistory(Path.Combine(DataOf(primary), "pg_wal"), timeline);
+        var history = LocalWal.ReadHistory(Path.Combine(DataOf(primary), "pg_wal"), timeline);
         await Poll.UntilAsync("the archive has no gap", async () =>
         {
             var first = Archive.Files.Min(file => WalSegment.Parse(file, Segment)?.Number) ?? last;

@@ -88,7 +88,7 @@ public class ClusterLab : IAsyncLifetime
             };
         }
 
-        await WaitUntilCalmAsync();
+        await WaitUntilNoClientWaitsAsync();
     }
 
     public virtual async ValueTask DisposeAsync()
@@ -324,7 +324,7 @@ public class ClusterLab : IAsyncLifetime
     /// only just begun, this one among them, compile what they do for the first time, and beside others that takes longer than the budgets
     /// of a first test. A plan that nobody follows asks for all that the next one will need.
     /// </summary>
-    private async Task WaitUntilCalmAsync()
+    private async Task WaitUntilNoClientWaitsAsync()
     {
         var clock = Stopwatch.StartNew();
         for (var prompt = 0; prompt < 5 && clock.Elapsed < TimeSpan.FromSeconds(30);)

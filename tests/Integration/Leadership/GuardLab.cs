@@ -32,7 +32,7 @@ internal sealed class GuardLab : IAsyncDisposable
     {
         get
         {
-            using var file = GuardFile.Open(GuardFile.PathOf(Data));
+            using var file = SoftwareWatchdogFile.Open(SoftwareWatchdogFile.PathOf(Data));
             return file.Guard;
         }
     }

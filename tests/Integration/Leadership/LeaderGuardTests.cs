@@ -171,7 +171,7 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
     public async Task A_deadline_of_an_earlier_start_of_the_machine_kills_nobody()
     {
         // As it is found after one: a deadline that has passed, and a guard that does not run.
-        using (var file = GuardFile.Open(GuardFile.PathOf(_lab.Data)))
+        using (var file = SoftwareWatchdogFile.Open(SoftwareWatchdogFile.PathOf(_lab.Data)))
         {
             file.Deadline = 1;
         }

@@ -105,7 +105,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         await agent.DisposeAsync();
         Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => keeper.GetAsync(Token))).Reason);
 
-        await using var kept = new KeptPooler(config, config.Poolers[0], TimeProvider.System, NullLoggerFactory.Instance);
+        await using var kept = new ControlledPooler(config, config.Poolers[0], TimeProvider.System, NullLoggerFactory.Instance);
         await using var ours = await ServeOursAsync(kept, config.Nodes[0].Agent.Port);
         Assert.False((await keeper.GetAsync(Token)).IsPgcm);
         await keeper.PauseAsync("op1", "ann", TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(1), Token);
@@ -123,7 +123,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         // Ours serves pgsql-cluster-manager's clients at that address while it lives.
         await using var agent = await PgcmAgent.StartAsync(IPAddress.Loopback, bouncer.Console());
         var plain = Config(bouncer, agent.Address, null);
-        await using var kept = new KeptPooler(plain, plain.Poolers[0], TimeProvider.System, NullLoggerFactory.Instance);
+        await using var kept = new ControlledPooler(plain, plain.Poolers[0], TimeProvider.System, NullLoggerFactory.Instance);
         await using var ours = await ServeOursAsync(kept, plain.Nodes[0].Agent.Port);
         foreach (var config in new[] { plain, plain with { Tls = Tls(certificates) } })
         {
@@ -179,7 +179,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         };
     }
 
-    private static async Task<WebApplication> ServeOursAsync(KeptPooler kept, int port)
+    private static async Task<WebApplication> ServeOursAsync(ControlledPooler kept, int port)
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();

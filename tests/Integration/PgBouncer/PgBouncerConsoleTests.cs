@@ -245,7 +245,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
             Name = "app", Host = PostgresInstance.FirstHost, Port = bouncer.Port, Keeper = new("127.0.0.1", 1),
             User = PgBouncerServer.Admin, PasswordFile = file,
         };
-        await using var console = KeptPooler.OpenConsole(pooler, TimeProvider.System);
+        await using var console = ControlledPooler.OpenConsole(pooler, TimeProvider.System);
         await Assert.ThrowsAsync<PgClusterException>(() => console.ShowDatabasesAsync(Token));
 
         await File.WriteAllTextAsync(file, PgBouncerServer.Password, Token);

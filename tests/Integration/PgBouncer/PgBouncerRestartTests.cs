@@ -51,7 +51,7 @@ public sealed class PgBouncerRestartTests
         for (var i = 1; i <= 10; i++)
         {
             var old = bouncer.Pid;
-            await restart.WaitUntilCalmAsync(mayDrop: false, Token);
+            await restart.WaitUntilNoClientWaitsAsync(mayDrop: false, Token);
             var result = await restart.RunAsync(mayDrop: false);
 
             Assert.Equal((old, bouncer.Pid), (result.OldPid, result.NewPid));
@@ -286,7 +286,8 @@ public sealed class PgBouncerRestartTests
         await using var console = bouncer.Console();
         await Poll.UntilAsync("it waits", async () => (await console.LookAsync(Token)).Counts.ClientsWaiting == 1);
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => RestartOf(bouncer).WaitUntilCalmAsync(mayDrop: false, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => RestartOf(bouncer).WaitUntilNoClientWaitsAsync(mayDrop: false, Token));
 
         Assert.Equal(Reason.PreflightFailed, error.Reason);
         Assert.Contains("1 of its clients keep waiting", error.Message, StringComparison.Ordinal);

@@ -102,7 +102,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
         await lab.WaitUntilSoundAsync();
         var config = lab.Config.Poolers.Single(p => p.Name == "app");
         var keeper = lab.Peers.Pooler("app", config.Keeper.ToString());
-        await using var console = Agent.Services.KeptPooler.OpenConsole(config, TimeProvider.System);
+        await using var console = Agent.Services.ControlledPooler.OpenConsole(config, TimeProvider.System);
         var primary = await lab.PrimaryAsync();
         var postmaster = lab.Postmaster(primary);
 

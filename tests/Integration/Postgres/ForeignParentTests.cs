@@ -76,9 +76,9 @@ public sealed class ForeignParentTests : IAsyncDisposable
             "first", "C", "UTF8", [$"port = {options.Port}", "unix_socket_directories = ''"], ["host all all 127.0.0.1/32 trust"]);
 
         await server.Setup.MakeNewAsync(order, Token);
-        var place = CopyPlace.OfData(data);
+        var place = BackupLocation.OfData(data);
         List<Rename> renames = [.. place.In()];
-        new CopySwap(place, PostgresLab.Account).Announce(renames);
+        new BackupSwap(place, PostgresLab.Account).Announce(renames);
         renames[..3].ForEach(rename => Directory.Move(rename.From, rename.To));
         Assert.Equal(DataDirectoryState.Empty, (await server.ProbeAsync(Token)).Data);
 

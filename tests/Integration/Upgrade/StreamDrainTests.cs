@@ -49,9 +49,9 @@ public sealed class StreamDrainTests : IAsyncDisposable
         await StartAsync();
         using var channel = GrpcConnection.Open(new Uri($"http://{_address}"));
         using var watch = await OpenAsync(channel);
-        await _server.UntilAtRestAsync(Token).WaitAsync(Poll.Budget, Token);
+        await _server.WaitUntilIdleAsync(Token).WaitAsync(Poll.Budget, Token);
         await Task.Delay(TimeSpan.FromSeconds(1.2), Token);
-        await _server.UntilAtRestAsync(Token).WaitAsync(TimeSpan.FromMilliseconds(10), Token);
+        await _server.WaitUntilIdleAsync(Token).WaitAsync(TimeSpan.FromMilliseconds(10), Token);
         var next = watch.ResponseStream.MoveNext(Token);
         var began = Stopwatch.GetTimestamp();
         await DrainAsync();
@@ -194,9 +194,9 @@ public sealed class StreamDrainTests : IAsyncDisposable
         listener.Open();
         using var channel = GrpcConnection.Open(new Uri($"http://{address}"));
         var call = new Protos.Pgcm.Failover.FailoverClient(channel).migrateAsync(new Protos.Pgcm.Empty(), cancellationToken: Token);
-        await Poll.UntilAsync("it is waited for", () => !listener.UntilAtRestAsync(Token).IsCompleted);
+        await Poll.UntilAsync("it is waited for", () => !listener.WaitUntilIdleAsync(Token).IsCompleted);
 
-        var rest = listener.UntilAtRestAsync(Token);
+        var rest = listener.WaitUntilIdleAsync(Token);
         moved.SetResult(("pg02", "127.0.0.1"));
         await rest.WaitAsync(Poll.Budget, Token);
         Assert.Equal("pg02", (await call).MigratingTo);

@@ -41,7 +41,7 @@ internal sealed class Agent
             new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);
         Keeper = node.Pooler is { } site ? new(Process, config, site.Settings, site.ConsoleFor(Process)) : null;
         await _supervisor.LookAsync(default);
-        _supervisor.GoOnFrom(null);
+        _supervisor.ContinueFrom(null);
         Listens = true;
         Process.Serve(() => health.RunAsync(default));
         Process.Serve(() => consensus.RunAsync(default));

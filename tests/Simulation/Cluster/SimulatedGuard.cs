@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Simulation.Cluster;
 /// The guard of one boot. It is the host's first process, so after a freeze of the host it acts before PostgreSQL continues. A real
 /// guard races with PostgreSQL then: see "Limits of the software watchdog" in docs/explanation/leader-election.md.
 /// </summary>
-internal sealed class SimulatedGuard : ILeaderGuard
+internal sealed class SimulatedGuard : ISoftwareWatchdog
 {
     private readonly ITimer _deadline;
 

@@ -44,7 +44,7 @@ internal sealed class SimulatedLease : IStoreLease
     {
         while (true)
         {
-            await _connection.Process.After(Clock.OnBeat(Left(TimeToLive / 6)));
+            await _connection.Process.After(Clock.AlignToTick(Left(TimeToLive / 6)));
             if (Lost.IsCancellationRequested)
             {
                 return;

@@ -40,7 +40,7 @@ internal sealed class SimulatedConsole(SimulatedProcess caller, Func<Pooler?> fi
     public async Task<IReadOnlyList<PoolerDatabase>> ShowDatabasesAsync(CancellationToken cancellationToken) =>
         [DatabaseOf(await ConnectAsync(cancellationToken))];
 
-    public async Task<PoolerSight> LookAsync(CancellationToken cancellationToken)
+    public async Task<PoolerConsoleState> LookAsync(CancellationToken cancellationToken)
     {
         var pooler = await ConnectAsync(cancellationToken);
         return new([DatabaseOf(pooler)], new(pooler.Running, pooler.Waiting, pooler.Running, "transaction", "1.24.0"));

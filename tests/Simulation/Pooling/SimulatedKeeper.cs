@@ -37,7 +37,7 @@ internal sealed class SimulatedKeeper : IPoolerAgent
     public async Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
         var wait = Ms(1);
-        while (target.StraysAmong(await _console.ShowDatabasesAsync(cancellationToken)).Length > 0)
+        while (target.DescribeMismatches(await _console.ShowDatabasesAsync(cancellationToken)).Length > 0)
         {
             await _agent.After(wait = wait < Ms(100) ? wait * 1.2 : wait);
         }

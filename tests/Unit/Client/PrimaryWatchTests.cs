@@ -27,7 +27,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     {
         var probe = Substitute.For<IServerProbe>();
         probe.LookAsync(Arg.Any<NodeConfig>(), Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Returns(call =>
-            new ServerLook(
+            new ServerProbeResult(
                 call.Arg<NodeConfig>().Name, _servers.GetValueOrDefault(call.Arg<NodeConfig>().Name, ServerAnswer.Standby), TimeSpan.Zero,
                 TimeSpan.Zero, 1, new Lsn(1)));
         _store.WatchAsync(File.Etcd.PrimaryKey, false, Arg.Any<long>(), Arg.Any<CancellationToken>()).Returns(_ => new FakeWatch(_events));

@@ -104,6 +104,6 @@ public sealed class DaemonUpgradePlanTests
 
     private static OperationPlan Assess(IEnumerable<ClusterDaemon> daemons, DaemonUpgradeRequest request) =>
         Plans.Of(
-            SampleView.Sound(), new DaemonList([.. daemons.Select(d => new SeenDaemon(d, "here:1"))], []), request,
+            SampleView.Sound(), new DaemonList([.. daemons.Select(d => new ObservedDaemon(d, "here:1"))], []), request,
             new ClusterConfig { Name = "demo" });
 }

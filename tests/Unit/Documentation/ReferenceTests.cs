@@ -45,7 +45,7 @@ public sealed partial class ReferenceTests
 
         A configuration that breaks one of these rules is rejected.
 
-        {Table(["this", "must be less than", "otherwise"], BudgetRules.All.Select(rule =>
+        {Table(["this", "must be less than", "otherwise"], TimeoutRules.All.Select(rule =>
             (string[])[string.Join(" + ", rule.Sum.Select(Code)), Code(rule.Limit), rule.Otherwise]))}
         """);
 

@@ -78,9 +78,9 @@ public sealed class ElectionCasesTests
     [InlineData(10.1, true)]
     public void A_leader_that_is_not_well_is_replaced_after_ten_seconds_and_not_before(double ledFor, bool makesWay)
     {
-        Assert.Equal(makesWay, StepAsideRule.IsUnreachable(healthy: false, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
-        Assert.False(StepAsideRule.IsUnreachable(healthy: null, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
-        Assert.False(StepAsideRule.IsUnreachable(healthy: true, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
+        Assert.Equal(makesWay, StepDownRule.IsUnreachable(healthy: false, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
+        Assert.False(StepDownRule.IsUnreachable(healthy: null, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
+        Assert.False(StepDownRule.IsUnreachable(healthy: true, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
     }
 
     [Fact]
@@ -137,7 +137,7 @@ public sealed class ElectionCasesTests
     public void A_cluster_of_one_node_leads_at_once_and_once_it_has_left_nobody_does()
     {
         var running = new NodeSituation(
-            "p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { MayBegin = true };
+            "p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { MayInitialize = true };
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(running));
 
         // A person stopped it: it gives the leadership back, stays down, and who led is still known.
@@ -156,7 +156,7 @@ public sealed class ElectionCasesTests
 
     [Fact]
     public void Once_the_lease_has_ended_an_election_waits_for_nothing_else() =>
-        Assert.Equal(NodeAction.Elect, NodeRule.Decide(Standby() with { LastLeader = Last, OthersHadTheirChance = false }));
+        Assert.Equal(NodeAction.Elect, NodeRule.Decide(Standby() with { LastLeader = Last, ElectionIsOverdue = false }));
 
     // One good probe by a majority of the observers is enough: the election itself proves that the node answers and has every commit.
     // Excluding it for longer could leave no candidate, because it may be the only node with all commits.

@@ -49,7 +49,7 @@ public sealed class EtcdRulesTests
     public void Each_member_has_a_short_try_and_then_each_a_longer_one()
     {
         var time = new ManualTime();
-        var budget = new RequestBudget(TimeSpan.FromSeconds(2.7), TimeSpan.FromSeconds(0.3), 2, time, CancellationToken.None);
+        var budget = new RequestDeadline(TimeSpan.FromSeconds(2.7), TimeSpan.FromSeconds(0.3), 2, time, CancellationToken.None);
         var lengths = new List<double>();
         var pauses = new List<bool>();
         while (budget.NextTry() is var length && length > TimeSpan.Zero)

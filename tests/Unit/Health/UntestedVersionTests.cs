@@ -51,6 +51,6 @@ public sealed class UntestedVersionTests
     {
         public override void LogFailure(PgClusterException error) => throw error;
 
-        public override void LogDefect(Exception error) => throw error;
+        public override void LogUnexpectedError(Exception error) => throw error;
     }
 }

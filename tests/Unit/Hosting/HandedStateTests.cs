@@ -14,8 +14,8 @@ public sealed class HandedStateTests
     {
         var lease = new PauseLease { Id = "op1", Pooler = "pg01", Holder = "ann", CreatedAt = At, ExpiresAt = At.AddSeconds(25) };
         var memory = new NodeMemory(false, true, false, null, 17, 0);
-        var read = HandedState.Read(
-            new HandedState(
+        var read = TransferredState.Read(
+            new TransferredState(
                 new Dictionary<string, KeptPause>
                 {
                     ["pg01"] = new(lease, new PoolerPause { Id = "op1", Holder = "ann", Since = At }, ["op0"]),
@@ -36,22 +36,22 @@ public sealed class HandedStateTests
     {
         var json = """{"pauses":{},"jobs":[{"kind":"Restore"}],"node":{"stoppedByAgent":true,"site":"b"}}"""u8.ToArray();
 
-        Assert.True(HandedState.Read(new StateSnapshot(1, json), "9.0").Node!.StoppedByAgent);
+        Assert.True(TransferredState.Read(new StateSnapshot(1, json), "9.0").Node!.StoppedByAgent);
     }
 
     [Fact]
     public void One_of_a_form_that_is_not_known_here_is_refused_with_both_versions()
     {
-        var known = HandedState.Empty.ToSnapshot();
-        var newer = Assert.Throws<HandoffRefusedException>(() => HandedState.Read(known with { Version = known.Version + 1 }, "9.0"));
+        var known = TransferredState.Empty.ToSnapshot();
+        var newer = Assert.Throws<HandoffRefusedException>(() => TransferredState.Read(known with { Version = known.Version + 1 }, "9.0"));
 
         Assert.Contains("9.0 (format 2; this version reads up to format 1)", newer.Message, StringComparison.Ordinal);
         Assert.Contains(
-            "no state was sent", Assert.Throws<HandoffRefusedException>(() => HandedState.Read(null, null)).Message,
+            "no state was sent", Assert.Throws<HandoffRefusedException>(() => TransferredState.Read(null, null)).Message,
             StringComparison.Ordinal);
         Assert.Contains(
             "could not read",
-            Assert.Throws<HandoffRefusedException>(() => HandedState.Read(new StateSnapshot(1, "{"u8.ToArray()), "1.0")).Message,
+            Assert.Throws<HandoffRefusedException>(() => TransferredState.Read(new StateSnapshot(1, "{"u8.ToArray()), "1.0")).Message,
             StringComparison.Ordinal);
     }
 }

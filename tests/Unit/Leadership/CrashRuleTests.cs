@@ -79,9 +79,9 @@ public sealed class CrashRuleTests
             Config() with { Failover = failover with { Mode = FailoverMode.Manual } },
         ];
 
-        Assert.All(alone, config => Assert.False(CrashRule.AnotherMayTakeOver(config, config.Nodes[0])));
+        Assert.All(alone, config => Assert.False(CrashRule.AnotherMayBePromoted(config, config.Nodes[0])));
         Assert.All(alone, config => Assert.False(CrashRule.ReleasesLeadership(config, config.Nodes[0], Policy, null, [])));
-        Assert.True(CrashRule.AnotherMayTakeOver(Config(), Config().Nodes[0]));
+        Assert.True(CrashRule.AnotherMayBePromoted(Config(), Config().Nodes[0]));
     }
 
     private static ClusterConfig Config() => new() { Name = "c", Nodes = [Node("pg01"), Node("pg02"), Node("pg03")] };

@@ -3,7 +3,7 @@ using PgCluster.Engine.Ports;
 namespace PgCluster.Tests.Unit.Leadership;
 
 /// <summary>Remembers the deadline it was given.</summary>
-internal sealed class FakeGuard(TimeProvider time) : ILeaderGuard
+internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
 {
     private readonly long _began = time.GetTimestamp();
 

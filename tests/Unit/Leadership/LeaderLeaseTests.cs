@@ -140,10 +140,10 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task The_beats_of_this_nodes_next_agent_relieve_the_one_that_waits_for_it()
     {
-        Assert.True(_leaderLease.UntilRelievedAsync().IsCompleted);
+        Assert.True(_leaderLease.RenewUntilReplacedAsync().IsCompleted);
         await TakeAsync();
-        _leaderLease.AwaitRelief();
-        var relieved = _leaderLease.UntilRelievedAsync();
+        _leaderLease.ExpectSuccessor();
+        var relieved = _leaderLease.RenewUntilReplacedAsync();
         await PassRenewedAsync(6);
         Assert.False(relieved.IsCompleted);
 
@@ -157,8 +157,8 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     public async Task A_next_agent_that_does_not_come_is_waited_for_no_longer_than_a_lease()
     {
         await TakeAsync();
-        _leaderLease.AwaitRelief();
-        var relieved = _leaderLease.UntilRelievedAsync();
+        _leaderLease.ExpectSuccessor();
+        var relieved = _leaderLease.RenewUntilReplacedAsync();
         await PassRenewedAsync(26);
         await relieved.WaitAsync(TimeSpan.FromSeconds(20), Cancel);
         Assert.True(_leaderLease.IsHeld);
@@ -167,21 +167,21 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task While_the_store_is_away_nobody_can_relieve_it_and_it_goes_on_for_as_long()
     {
-        Assert.True(_leaderLease.CanBeRelieved);
-        _leaderLease.AskOthers = (_, _, _) => Task.FromResult(true);
+        Assert.True(_leaderLease.CanHandOff);
+        _leaderLease.RequestConfirmation = (_, _, _) => Task.FromResult(true);
         await TakeAsync();
-        Assert.True(_leaderLease.CanBeRelieved);
-        _leaderLease.AwaitRelief();
-        var relieved = _leaderLease.UntilRelievedAsync();
+        Assert.True(_leaderLease.CanHandOff);
+        _leaderLease.ExpectSuccessor();
+        var relieved = _leaderLease.RenewUntilReplacedAsync();
         _store.FailsCommits = true;
         await PassAsync(100);
-        Assert.False(_leaderLease.CanBeRelieved);
+        Assert.False(_leaderLease.CanHandOff);
         Assert.False(relieved.IsCompleted);
         Assert.True(_leaderLease.IsHeld);
 
         _store.FailsCommits = false;
         await PassRenewedAsync(6);
-        Assert.True(_leaderLease.CanBeRelieved);
+        Assert.True(_leaderLease.CanHandOff);
         Assert.False(relieved.IsCompleted);
         _store.Put(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat("next", 2.4).ToJson());
         await PassRenewedAsync(6);
@@ -193,7 +193,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     public async Task The_word_of_all_others_counts_like_a_renewal_from_the_moment_of_asking()
     {
         var asked = 0;
-        _leaderLease.AskOthers = (_, _, _) => Task.FromResult(++asked > 0);
+        _leaderLease.RequestConfirmation = (_, _, _) => Task.FromResult(++asked > 0);
         await TakeAsync();
         await PassAsync(12);
         Assert.Equal(0, asked);
@@ -210,7 +210,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task Without_the_word_of_one_of_them_it_ends_as_it_would_have()
     {
-        _leaderLease.AskOthers = (_, _, _) => Task.FromResult(false);
+        _leaderLease.RequestConfirmation = (_, _, _) => Task.FromResult(false);
         await TakeAsync();
         await PassAsync(18);
 
@@ -280,7 +280,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task A_lease_that_was_asked_for_early_counts_from_then_and_is_kept()
     {
-        await using (var early = _leaderLease.AskEarly(Cancel))
+        await using (var early = _leaderLease.RequestEarly(Cancel))
         {
             _time.Advance(Look);
             Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], early, Cancel));
@@ -293,7 +293,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task An_early_lease_that_no_take_followed_is_given_back()
     {
-        await _leaderLease.AskEarly(Cancel).DisposeAsync();
+        await _leaderLease.RequestEarly(Cancel).DisposeAsync();
 
         Assert.True(Assert.Single(_store.Leases).IsRevoked);
     }

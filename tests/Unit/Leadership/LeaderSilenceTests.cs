@@ -71,14 +71,14 @@ public sealed class LeaderSilenceTests
     {
         var beat = beats is null ? null : Beat(5, beats);
         var said = Last with { Term = last, Unguarded = unguarded };
-        _ = _silence.UntilOver(Leader, said, beat);
+        _ = _silence.UntilExpired(Leader, said, beat);
         _time.Advance(TimeSpan.FromSeconds(60));
 
-        Assert.True(_silence.UntilOver(Leader, said, beat) is null, why);
-        Assert.True(_silence.UntilOver(Leader, null, beat) is null, why);
+        Assert.True(_silence.UntilExpired(Leader, said, beat) is null, why);
+        Assert.True(_silence.UntilExpired(Leader, null, beat) is null, why);
     }
 
-    private TimeSpan? Over(StoreEntry beat) => _silence.UntilOver(Leader, Last, beat);
+    private TimeSpan? Over(StoreEntry beat) => _silence.UntilExpired(Leader, Last, beat);
 
     private static StoreEntry Beat(long revision, string term = "t1", double ttl = 10) =>
         new(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat(term, ttl).ToJson(), 1, revision, 1);

@@ -8,12 +8,12 @@ public sealed class WatchdogFeedTests : IDisposable
     private readonly string _path = Path.Combine(Path.GetTempPath(), $"pgcluster-watchdog-{Guid.NewGuid():n}");
     private readonly FakeWatchdog _device = new();
     private readonly StringWriter _log = new();
-    private readonly GuardFile _file;
+    private readonly SoftwareWatchdogFile _file;
     private readonly WatchdogFeed _keeper;
 
     public WatchdogFeedTests()
     {
-        _file = GuardFile.Open(_path);
+        _file = SoftwareWatchdogFile.Open(_path);
         _file.WatchdogMargin = TimeSpan.FromSeconds(0.5);
         _file.WatchdogLimit = TimeSpan.FromSeconds(6);
         _file.WatchdogDevice = "/dev/watchdog";

@@ -113,7 +113,7 @@ public sealed class SuspensionTests : IAsyncDisposable
         _store.Put(StoreKeys.Leader, new LeaderRecord("pg01", 1, "term").ToJson());
         Say(unguarded: false);
         var suspension = await BeginAsync("ann@desk", TimeSpan.FromHours(1));
-        var waiting = GuardWait.UntilOffAsync(_store, Config, suspension, _time, Token);
+        var waiting = WatchdogDisarmWait.WaitUntilDisarmedAsync(_store, Config, suspension, _time, Token);
 
         await LookAsync();
         Say(unguarded: true);
@@ -130,11 +130,11 @@ public sealed class SuspensionTests : IAsyncDisposable
     public async Task A_leader_that_does_not_hear_of_it_is_named_and_a_cluster_without_one_is_not_waited_for()
     {
         var suspension = await BeginAsync("ann@desk", TimeSpan.FromHours(1));
-        await GuardWait.UntilOffAsync(_store, Config, suspension, _time, Token);
+        await WatchdogDisarmWait.WaitUntilDisarmedAsync(_store, Config, suspension, _time, Token);
 
         _store.Put(StoreKeys.Leader, new LeaderRecord("pg01", 1, "term").ToJson());
         Say(unguarded: false);
-        var waiting = GuardWait.UntilOffAsync(_store, Config, suspension, _time, Token);
+        var waiting = WatchdogDisarmWait.WaitUntilDisarmedAsync(_store, Config, suspension, _time, Token);
         await LookAsync(TimeSpan.FromMinutes(1));
 
         var late = await Assert.ThrowsAsync<PgClusterException>(() => waiting);

@@ -37,7 +37,7 @@ public sealed class FollowedAgentTests : IAsyncDisposable
         _node = new NodeSupervisor(
             _config.Nodes[0], new ClusterMembership(_config, Members.Unread), server, Substitute.For<IDataDirectory>(), _store,
             Substitute.For<IClusterPeers>(),
-            new HealthWatch(_config, _store, _time, NullLogger<HealthWatch>.Instance), Substitute.For<ILeaderGuard>(), _time,
+            new HealthWatch(_config, _store, _time, NullLogger<HealthWatch>.Instance), Substitute.For<ISoftwareWatchdog>(), _time,
             NullLogger<NodeSupervisor>.Instance, "1", "here");
     }
 
@@ -50,7 +50,7 @@ public sealed class FollowedAgentTests : IAsyncDisposable
     {
         using var stop = new CancellationTokenSource();
         var running = _node.RunAsync(stop.Token);
-        var rest = _node.UntilAtRestAsync(Token);
+        var rest = _node.WaitUntilIdleAsync(Token);
         await Task.WhenAny(rest, Task.Delay(Budget, Token));
         Assert.True(rest.IsCompletedSuccessfully);
         Assert.True(_node.Memory.Starting);
@@ -64,7 +64,7 @@ public sealed class FollowedAgentTests : IAsyncDisposable
     {
         // Made long before that one has ended.
         _time.Advance(_config.Leader.Ttl * 2);
-        _node.GoOnFrom(null);
+        _node.ContinueFrom(null);
         _time.Advance(_config.Leader.Ttl / 2);
 
         var refused = await Assert.ThrowsAsync<PgClusterException>(() => _node.Commands.VoteAsync(Token));

@@ -23,7 +23,7 @@ public sealed class NodeRuleTests
     // It is a standby: it follows the leader and nobody else.
     [InlineData(NodeRole.Standby, NodeState.Running, "pg02@2", "pg02@2", "-", NodeAction.Follow)]
     [InlineData(NodeRole.Standby, NodeState.NotStreaming, "pg02@2", "pg02@2", "-", NodeAction.Follow)]
-    [InlineData(NodeRole.Standby, NodeState.Running, "pg01@3", "pg01@3", "-", NodeAction.FinishTakeover)]
+    [InlineData(NodeRole.Standby, NodeState.Running, "pg01@3", "pg01@3", "-", NodeAction.FinishPromotion)]
     [InlineData(NodeRole.Standby, NodeState.Running, "-", "pg02@2", "-", NodeAction.Elect)]
     [InlineData(NodeRole.Standby, NodeState.NotStreaming, "-", "pg02@2", "-", NodeAction.Elect)]
     // Nobody has ever led: the first leader is the node that runs as a primary.
@@ -81,7 +81,7 @@ public sealed class NodeRuleTests
         var stopped = Situation(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "-") with { StoppedByAgent = true };
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(stopped));
-        Assert.Equal(NodeAction.LeadAgain, NodeRule.Decide(stopped with { OthersHadTheirChance = true }));
+        Assert.Equal(NodeAction.LeadAgain, NodeRule.Decide(stopped with { ElectionIsOverdue = true }));
         Assert.Equal(
             NodeAction.Rejoin, NodeRule.Decide(stopped with { Leader = new LeaderRecord("pg02", 3, "t"), LeaderIsPrimary = true }));
         Assert.Equal(
@@ -93,7 +93,7 @@ public sealed class NodeRuleTests
     public void A_crashed_primary_that_nobody_has_replaced_comes_back_after_the_others_had_their_chance() =>
         Assert.Equal(
             NodeAction.LeadAgain,
-            NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Crashed, "-", "pg01@2", "-") with { OthersHadTheirChance = true }));
+            NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Crashed, "-", "pg01@2", "-") with { ElectionIsOverdue = true }));
 
     [Fact]
     public void A_leader_that_is_no_primary_yet_is_followed_when_it_can_be_streamed_from_and_nothing_is_brought_back_to_it()
@@ -291,7 +291,7 @@ public sealed class NodeRuleTests
             Starting = starting,
             HoldsLease = leader == "pg01@2",
             StoppedByAgent = starting,
-            OthersHadTheirChance = true,
+            ElectionIsOverdue = true,
             Stranded = true,
             Unfit = "it hangs",
         };
@@ -300,7 +300,7 @@ public sealed class NodeRuleTests
         Assert.Equal(
             NodeAction.LeaveAlone, NodeRule.Decide(situation with { Server = situation.Server with { SystemIdentifier = "7002" } }));
         Assert.NotEqual(NodeAction.LeaveAlone, NodeRule.Decide(ours));
-        Assert.Equal(NodeRule.Decide(situation with { Cluster = null, MayBegin = true }), NodeRule.Decide(ours));
+        Assert.Equal(NodeRule.Decide(situation with { Cluster = null, MayInitialize = true }), NodeRule.Decide(ours));
     }
 
     [Theory]
@@ -315,7 +315,7 @@ public sealed class NodeRuleTests
     internal void Before_the_cluster_is_initialised_nothing_is_done_unless_the_agents_may_begin(
         NodeRole role, NodeState state, bool mayBegin, NodeAction expected)
     {
-        var situation = Situation(role, state, "-", "-", "-") with { Starting = true, MayBegin = mayBegin };
+        var situation = Situation(role, state, "-", "-", "-") with { Starting = true, MayInitialize = mayBegin };
 
         Assert.Equal(expected, NodeRule.Decide(situation));
         Assert.NotEqual(
@@ -413,7 +413,7 @@ public sealed class NodeRuleTests
 
     // Its server is on timeline 2.
     [Theory]
-    [InlineData(100, "ANY 1 (pg03)", NodeAction.FinishTakeover)]
+    [InlineData(100, "ANY 1 (pg03)", NodeAction.FinishPromotion)]
     [InlineData(99, "ANY 1 (pg03)", NodeAction.None)]
     [InlineData(100, "", NodeAction.None)]
     internal void A_winner_whose_disk_has_gone_back_is_not_promoted(ulong lsn, string list, NodeAction expected)
@@ -431,7 +431,7 @@ public sealed class NodeRuleTests
     private static NodeSituation Situation(NodeRole role, NodeState state, string leader, string last, string decision) =>
         new("pg01", new PostgresStatus { State = state, Role = role, Timeline = 2 })
         {
-            MayBegin = true,
+            MayInitialize = true,
             Leader = leader == "-" ? null : new LeaderRecord(leader.Split('@')[0], Number(leader), "term"),
             LeaderIsPrimary = leader != "-",
             LeaderStreams = leader != "-",

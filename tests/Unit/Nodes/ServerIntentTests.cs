@@ -33,7 +33,7 @@ public sealed class ServerIntentTests
             "round" => i.CompleteRound(i),
             "earlier-round" => i.CompleteRound(i.CompleteRound(i)),
             "stop" => i.Stop(),
-            "take-charge" => i.TakeCharge(),
+            "take-charge" => i.BeginStart(),
             "restart" => i.Restart(Postmaster),
             "started" => i.Started(),
             "stop-for-a" => i.StopFor("a", Postmaster),
@@ -46,7 +46,7 @@ public sealed class ServerIntentTests
 
         Assert.Equal(
             (starting, byAgent, stoppedFor, expectsThis, expectsLater),
-            (intent.Starting, intent.StoppedByAgent, intent.StoppedFor, intent.ExpectsEndOf(Postmaster),
-                intent.ExpectsEndOf(Postmaster + 1)));
+            (intent.Starting, intent.StoppedByAgent, intent.StoppedFor, intent.ExpectsExitOf(Postmaster),
+                intent.ExpectsExitOf(Postmaster + 1)));
     }
 }

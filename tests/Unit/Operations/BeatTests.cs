@@ -18,6 +18,6 @@ public sealed class BeatTests
         var time = new FakeTimeProvider();
         time.Advance(TimeSpan.FromMilliseconds(now));
 
-        Assert.Equal(TimeSpan.FromMilliseconds(expected), time.OnBeat(TimeSpan.FromMilliseconds(wait)));
+        Assert.Equal(TimeSpan.FromMilliseconds(expected), time.AlignToTick(TimeSpan.FromMilliseconds(wait)));
     }
 }

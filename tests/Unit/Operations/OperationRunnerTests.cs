@@ -141,7 +141,7 @@ public sealed class OperationRunnerTests
     public async Task A_run_is_not_rolled_back_once_a_lasting_step_has_begun(bool hasBegun, OperationOutcome outcome)
     {
         var (lasting, failing) =
-            (Step("lasting") with { IsLasting = true }, Step("b", fails: new PgClusterException(Reason.Internal, "no")));
+            (Step("lasting") with { IsIrreversible = true }, Step("b", fails: new PgClusterException(Reason.Internal, "no")));
         var result = await RunAsync([Step("a", undo: "undo a"), .. hasBegun ? [lasting, failing] : new[] { failing, lasting }]);
 
         Assert.Equal(("undo a", outcome), (_order[^1], result.Outcome));
@@ -226,7 +226,7 @@ public sealed class OperationRunnerTests
             return tried > tries ? Task.FromResult("") : Task.FromException<string>(new PgClusterException(reason, "silence"));
         })
         {
-            TriesAgain = true,
+            IsRetried = true,
         };
     }
 

@@ -65,7 +65,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
             .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
         _pacemaker.WatchAsync(Token).ReturnsForAnyArgs(_ => throw new PgClusterException(Reason.MissingProgram, "no crm_mon"));
         _pacemaker.When(p => p.RemoveLockFile(Arg.Any<string>())).Do(_ => _done.Enqueue("rm"));
-        _pacemaker.When(p => p.MakeLockFile(Arg.Any<string>())).Do(_ => _done.Enqueue("touch"));
+        _pacemaker.When(p => p.CreateLockFile(Arg.Any<string>())).Do(_ => _done.Enqueue("touch"));
         _pacemaker.SetStandbyAsync(default!, default, Token).ReturnsForAnyArgs(c => Did($"standby {c.ArgAt<bool>(1)}"));
         _pacemaker.RefreshAsync(default!, default!, Token).ReturnsForAnyArgs(_ => Did("refresh"));
         _pacemaker.MoveAsync(default!, default!, default, Token).ReturnsForAnyArgs(c => Did($"move {c.ArgAt<string>(1)}"));
@@ -304,7 +304,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(
             _ => Task.FromResult(looks++ < 3 ? SampleCib.Of("HS:potential", "PRI", "HS:sync") : SampleCib.Of("HS:sync", "STOP", "PRI")));
         _servers.LookAsync(default!, default, Token).ReturnsForAnyArgs(c => Task.FromResult(
-            new ServerLook(c.ArgAt<NodeConfig>(0).Name, asked++ < 2 ? ServerAnswer.Standby : answer, default, default, timeline)));
+            new ServerProbeResult(c.ArgAt<NodeConfig>(0).Name, asked++ < 2 ? ServerAnswer.Standby : answer, default, default, timeline)));
 
         var promotion = await _agent.Commands.WaitForPromotionAsync(
             new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token);
@@ -320,7 +320,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         var before = Put("/master", "10.0.0.3");
         Sees(SampleCib.Of("HS:sync", "STOP", "PRI"));
         _servers.LookAsync(default!, default, Token)
-            .ReturnsForAnyArgs(Task.FromResult(new ServerLook("pg03", ServerAnswer.Writes, default, default, 7)));
+            .ReturnsForAnyArgs(Task.FromResult(new ServerProbeResult("pg03", ServerAnswer.Writes, default, default, 7)));
 
         Assert.Equal(before.ModRevision, (await _agent.Commands.WaitForPromotionAsync(
             new OperationToken("op1", held.Key, held.CreateRevision), "pg03", Token)).Revision);

@@ -142,8 +142,8 @@ public sealed class PacemakerToolsTests : IDisposable
         var tools = Tools();
         Assert.False(tools.HasLockFile(_directory));
         tools.RemoveLockFile(_directory);
-        tools.MakeLockFile(_directory);
-        tools.MakeLockFile(_directory);
+        tools.CreateLockFile(_directory);
+        tools.CreateLockFile(_directory);
         Assert.True(File.Exists(Path.Combine(_directory, "PGSQL.lock")));
 
         Assert.True(tools.HasLockFile(_directory));

@@ -88,9 +88,10 @@ internal sealed class FakeConsole : IPoolerConsole
     public Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) =>
         Task.FromResult(new PoolerSetup(Counts.Version, new Dictionary<string, string>()));
 
-    public Func<PoolerSight, PoolerSight> Sight { get; set; } = sight => sight;
+    public Func<PoolerConsoleState, PoolerConsoleState> Sight { get; set; } = sight => sight;
 
-    public Task<PoolerSight> LookAsync(CancellationToken cancellationToken) => Task.FromResult(Sight(new PoolerSight(Databases(), Counts)));
+    public Task<PoolerConsoleState> LookAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(Sight(new PoolerConsoleState(Databases(), Counts)));
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 

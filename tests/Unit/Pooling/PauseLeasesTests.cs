@@ -84,7 +84,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         var console = new FakeConsole();
         await using (var next = new PauseLeases("pool1", console, _time, _logger))
         {
-            next.GoOnWith(kept);
+            next.RestoreFrom(kept);
             Assert.Equal((PoolerState.Paused, "a"), (next.Status.State, next.Status.Lease?.Id));
             Assert.Equal(
                 Reason.Cancelled,

@@ -24,7 +24,7 @@ public sealed class PgBouncerArgumentsTests
     [InlineData("", "-R")]
     public void Successor_gets_the_same_arguments_and_takes_over(string arguments, string expected) =>
         Assert.Equal(
-            expected, string.Join(' ', PgBouncerArguments.ForSuccessor(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries))));
+            expected, string.Join(' ', PgBouncerArguments.ForOnlineRestart(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries))));
 
     [Theory]
     [InlineData("-d a.ini", true)]
@@ -35,5 +35,5 @@ public sealed class PgBouncerArgumentsTests
     [InlineData("-- -d", false)]
     [InlineData("d.ini", false)]
     public void Daemon_is_told_by_its_arguments(string arguments, bool expected) =>
-        Assert.Equal(expected, PgBouncerArguments.AreOfDaemon(arguments.Split(' ')));
+        Assert.Equal(expected, PgBouncerArguments.RunInBackground(arguments.Split(' ')));
 }

@@ -61,7 +61,7 @@ public sealed class PoolerRestartRuleTests
     [InlineData("", "2.0", true)]
     [InlineData("", "", false)]
     public void Connections_are_handed_over_where_both_versions_can(string runs, string installed, bool rolls) =>
-        Assert.Equal(!rolls, PoolerRestartRule.HasTakeover(runs, installed));
+        Assert.Equal(!rolls, PoolerRestartRule.SupportsOnlineRestart(runs, installed));
 
     [Fact]
     public void Rolling_needs_a_version_that_waits_and_another_process_on_the_port()

@@ -58,9 +58,9 @@ public sealed class WantedTargetTests
             new("pgbouncer", null, 6432, "pgbouncer", "statement", 0, false, false),
         ];
 
-        Assert.Equal("orders at db.new:5433/orders", Other.StraysAmong(databases));
-        Assert.Equal("", (Other with { InsteadOf = null }).StraysAmong(databases));
-        Assert.Equal("orders at db.new:5433/orders", Primary.StraysAmong(databases));
+        Assert.Equal("orders at db.new:5433/orders", Other.DescribeMismatches(databases));
+        Assert.Equal("", (Other with { InsteadOf = null }).DescribeMismatches(databases));
+        Assert.Equal("orders at db.new:5433/orders", Primary.DescribeMismatches(databases));
     }
 
     private static IAsyncEnumerable<KeyedValue> Stream(params KeyedValue[] values) => values.ToAsyncEnumerable();

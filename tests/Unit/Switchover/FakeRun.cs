@@ -20,7 +20,7 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public CancellationToken CalledOff => _calledOff.Token;
 
-    public string? CalledOffBecause => CalledOff.IsCancellationRequested ? "one restarted" : null;
+    public string? CancellationReason => CalledOff.IsCancellationRequested ? "one restarted" : null;
 
     public void Fail(string call, PgClusterException how) => _failures[call] = how;
 
@@ -31,7 +31,7 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public Task<string> UnlockAsync(CancellationToken cancellationToken) => NoteAsync("unlock");
 
-    public Task<string> BringSchemaAsync(CancellationToken cancellationToken) => NoteAsync("schema");
+    public Task<string> CopySchemaAsync(CancellationToken cancellationToken) => NoteAsync("schema");
 
     public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
         run(cancellationToken);
@@ -52,9 +52,9 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public Task<string> SealAsync(CancellationToken cancellationToken) => NoteAsync("seal");
 
-    public Task<string> BringRolesAsync(CancellationToken cancellationToken) => NoteAsync("roles");
+    public Task<string> CreateMissingRolesAsync(CancellationToken cancellationToken) => NoteAsync("roles");
 
-    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => NoteAsync("settings");
+    public Task<string> CopySettingsAsync(CancellationToken cancellationToken) => NoteAsync("settings");
 
     public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => NoteAsync("analyze");
 

@@ -44,6 +44,6 @@ public sealed class SwitchoverLeaderTests : IAsyncDisposable
             new(Guid.NewGuid(), Guid.NewGuid(), SwitchoverMessageType.Cancel, Guid.Empty, SwitchoverMessageText.OfText("lunch")), Token);
 
         await off.Task.WaitAsync(Budget, Token);
-        Assert.Equal("the move was cancelled: lunch", _leader.CalledOffBecause);
+        Assert.Equal("the move was cancelled: lunch", _leader.CancellationReason);
     }
 }

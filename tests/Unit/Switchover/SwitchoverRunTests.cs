@@ -119,7 +119,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
         var before = new SwitchoverDefinition(_options with { Schemas = [schema], Jobs = 7 }, engine, rollback);
 
         Assert.Equal(expected, new SwitchoverDefinition(_options with { Schemas = ["shop"] }, SwitchoverEngine.Logical)
-            .GoesOnWith(SwitchoverDefinition.FromJson(before.ToJson())));
+            .CanResumeFrom(SwitchoverDefinition.FromJson(before.ToJson())));
     }
 
     [Fact]

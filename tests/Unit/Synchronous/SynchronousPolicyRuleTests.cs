@@ -128,8 +128,8 @@ public sealed class SynchronousPolicyRuleTests
         // under it.
         lost = lost with { Server = Server("FIRST 1 (pg03)", ("pg03", 900)) };
         Assert.True(SynchronousPolicyRule.Next(lost).IsNothing);
-        Assert.True(SynchronousPolicyRule.Next(lost with { AloneSince = new Lsn(950) }).IsNothing);
-        step = SynchronousPolicyRule.Next(lost with { AloneSince = new Lsn(900) });
+        Assert.True(SynchronousPolicyRule.Next(lost with { SolePolicySince = new Lsn(950) }).IsNothing);
+        step = SynchronousPolicyRule.Next(lost with { SolePolicySince = new Lsn(900) });
         Assert.Equal("FIRST 1 (pg03)", Shown(step.Record));
 
         Assert.True(SynchronousPolicyRule.Next(lost with { Recorded = step.Record }).IsNothing);
@@ -141,7 +141,7 @@ public sealed class SynchronousPolicyRuleTests
         var policy = SynchronousList.Parse("FIRST 1 (pg02)")
             .Of("pg01", 1) with { Previous = SynchronousList.Parse("FIRST 1 (pg03)").Of("pg01", 1) };
         var situation = Situation(
-            "availability 1 first", "pg02+ pg03+", "FIRST 1 (pg02)", policy) with { AloneSince = new Lsn(1), IsWritten = false };
+            "availability 1 first", "pg02+ pg03+", "FIRST 1 (pg02)", policy) with { SolePolicySince = new Lsn(1), IsWritten = false };
         situation = situation with { Server = Server("FIRST 1 (pg02)", ("pg02", 900)) };
 
         var step = SynchronousPolicyRule.Next(situation);
@@ -165,7 +165,7 @@ public sealed class SynchronousPolicyRuleTests
     public void While_nobody_is_waited_for_the_list_before_holds_until_everybody_who_may_lead_has_its_commits()
     {
         var policy = SynchronousList.None.Of("pg01", 1) with { Previous = SynchronousList.Parse("ANY 1 (pg02)").Of("pg01", 1) };
-        var situation = Situation("performance 1 any", "pg02+ pg03+ pg04#", "", policy) with { AloneSince = new Lsn(900) };
+        var situation = Situation("performance 1 any", "pg02+ pg03+ pg04#", "", policy) with { SolePolicySince = new Lsn(900) };
 
         Assert.True(SynchronousPolicyRule.Next(situation with { Server = Server("", ("pg02", 900)) }).IsNothing);
         Assert.Equal(
@@ -190,7 +190,7 @@ public sealed class SynchronousPolicyRuleTests
             now, [.. new[] { "pg02", "pg03", "pg04" }.Select(n => (n, arrived.Contains(n, StringComparison.Ordinal) ? 900UL : 899UL))]);
 
         var step = SynchronousPolicyRule.Next(
-            Situation("manual 1 first", "pg02+ pg03+ pg04+", now, policy) with { AloneSince = new Lsn(900), Server = server });
+            Situation("manual 1 first", "pg02+ pg03+ pg04+", now, policy) with { SolePolicySince = new Lsn(900), Server = server });
 
         Assert.Equal(dropped, step.Record is { Previous: null });
     }

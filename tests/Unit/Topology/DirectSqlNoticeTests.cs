@@ -56,5 +56,5 @@ public sealed class DirectSqlNoticeTests
     }
 
     private string? Take(string node, ServerAnswer answer) =>
-        _notice.Take(new ServerLook(node, answer, TimeSpan.Zero, TimeSpan.Zero, Detail: "why"));
+        _notice.Take(new ServerProbeResult(node, answer, TimeSpan.Zero, TimeSpan.Zero, Detail: "why"));
 }

@@ -53,7 +53,7 @@ public sealed class SplitBrainDetectorTests
         // pg01's second answer was long on its way: it was asked before pg02 began to write.
         Assert.Null(Writes("pg01", 1.0, 1));
         Assert.Null(Writes("pg02", 2.5, 2));
-        Assert.Null(Take(new ServerLook("pg01", ServerAnswer.Writes, Seconds(2.0), Seconds(2.6), 1, new Lsn(1))));
+        Assert.Null(Take(new ServerProbeResult("pg01", ServerAnswer.Writes, Seconds(2.0), Seconds(2.6), 1, new Lsn(1))));
         Assert.Null(Writes("pg02", 3.5, 2));
         Assert.NotNull(Writes("pg01", 3.7, 1));
     }
@@ -126,18 +126,18 @@ public sealed class SplitBrainDetectorTests
     }
 
     private SplitBrainChange? Writes(string node, double at, int timeline) =>
-        Take(new ServerLook(node, ServerAnswer.Writes, Seconds(at), Seconds(at + 0.01), timeline, new Lsn((ulong)(at * 1000))));
+        Take(new ServerProbeResult(node, ServerAnswer.Writes, Seconds(at), Seconds(at + 0.01), timeline, new Lsn((ulong)(at * 1000))));
 
     private SplitBrainChange? Standby(string node, double at) =>
-        Take(new ServerLook(node, ServerAnswer.Standby, Seconds(at), Seconds(at + 0.01)));
+        Take(new ServerProbeResult(node, ServerAnswer.Standby, Seconds(at), Seconds(at + 0.01)));
 
     private SplitBrainChange? Silent(string node, double at) =>
-        Take(new ServerLook(node, ServerAnswer.Silent, Seconds(at), Seconds(at + 0.01), Detail: "nothing"));
+        Take(new ServerProbeResult(node, ServerAnswer.Silent, Seconds(at), Seconds(at + 0.01), Detail: "nothing"));
 
     private SplitBrainChange? Refused(string node, double at) =>
-        Take(new ServerLook(node, ServerAnswer.Refused, Seconds(at), Seconds(at + 0.01), Detail: "no"));
+        Take(new ServerProbeResult(node, ServerAnswer.Refused, Seconds(at), Seconds(at + 0.01), Detail: "no"));
 
-    private SplitBrainChange? Take(ServerLook look) => _detector.Take(look);
+    private SplitBrainChange? Take(ServerProbeResult look) => _detector.Take(look);
 
     private static TimeSpan Seconds(double seconds) => TimeSpan.FromSeconds(seconds);
 }

@@ -51,7 +51,7 @@ internal sealed class AutomaticFailover
     public Task OnPostmasterExit(int postmaster) =>
 
         // The exit of a standby's postmaster is not a crash of the primary: a promotion may restart the standby.
-        _node.Lease is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) && _node.Status?.Role != NodeRole.Standby
+        _node.Lease is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsExitOf(postmaster) && _node.Status?.Role != NodeRole.Standby
             ? _pause.Apply(s => s.PostmasterExited(term, postmaster))
             : Task.CompletedTask;
 
@@ -163,7 +163,7 @@ internal sealed class AutomaticFailover
         _electing = _electing.IsCompleted ? ElectAsync(state, cancellationToken) : _electing;
 
     /// <summary>
-    /// Steps 7 and 8 for <see cref="NodeAction.FinishTakeover"/>: the previous agent process won the election, but exited before the
+    /// Steps 7 and 8 for <see cref="NodeAction.FinishPromotion"/>: the previous agent process won the election, but exited before the
     /// promotion.
     /// </summary>
     public async Task FinishAsync(NodeSituation situation, CancellationToken cancellationToken)
@@ -190,7 +190,7 @@ internal sealed class AutomaticFailover
 
             // Clients are waiting and a lease grant is an etcd write, so request it during the vote.
             var report = new FailoverReport(_node, ballot);
-            await using var lease = _node.Lease.AskEarly(cancellationToken);
+            await using var lease = _node.Lease.RequestEarly(cancellationToken);
             if (await _election.WinsAsync(ballot, report.Began, cancellationToken))
             {
                 await PromoteWinnerAsync(ballot, lease, report, cancellationToken);
@@ -208,7 +208,7 @@ internal sealed class AutomaticFailover
         catch (Exception e)
 #pragma warning restore CA1031
         {
-            _node.LogDefect(e);
+            _node.LogUnexpectedError(e);
         }
 
         _node.Wake();

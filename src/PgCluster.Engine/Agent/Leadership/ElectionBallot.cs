@@ -47,7 +47,7 @@ internal sealed class ElectionBallot(ClusterState state)
         new(await ClusterState.ReadAsync(store, config, cancellationToken));
 
     /// <summary>For a dry run: assumes that the last leader's watchdog was armed. It is disarmed when automatic failover is off.</summary>
-    public ElectionBallot AsGuarded()
+    public ElectionBallot AssumeWatchdogArmed()
     {
         LastLeader = LastLeader is { } last ? last with { Unguarded = false } : null;
         return this;

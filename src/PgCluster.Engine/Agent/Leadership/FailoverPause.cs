@@ -49,7 +49,7 @@ internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig co
 
     private static async Task<string> UntilPausedAsync(PromotionPause pause)
     {
-        await pause.StandsAsync();
+        await pause.WaitUntilPausedAsync();
         return "";
     }
 

@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Tracks the timers of <see cref="StepAsideRule"/> for this node, and checks that a standby could be elected if it stepped aside.
+/// Tracks the timers of <see cref="StepDownRule"/> for this node, and checks that a standby could be elected if it stepped aside.
 /// </summary>
 internal sealed class LeaderFitness(NodeContext node)
 {
@@ -26,12 +26,12 @@ internal sealed class LeaderFitness(NodeContext node)
     {
         var healthy = node.IsHealthy(node.Self.Name);
         var serves = node.Lease.IsHeld && server is { Role: NodeRole.Primary, State: NodeState.Running };
-        var deadline = node.Lease.IsHeld ? StepAsideRule.Deadline(server, node.Config) : null;
+        var deadline = node.Lease.IsHeld ? StepDownRule.Deadline(server, node.Config) : null;
         _servingSince = serves ? _servingSince ?? node.Time.GetTimestamp() : null;
         _silentSince = deadline is not null ? _silentSince ?? node.Time.GetTimestamp() : null;
         _stepAsides = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _stepAsides;
         var isUnreachable = _servingSince is { } serving && _stepAsides == 0
-            && StepAsideRule.IsUnreachable(healthy, node.Time.GetElapsedTime(serving), node.Config.Health);
+            && StepDownRule.IsUnreachable(healthy, node.Time.GetElapsedTime(serving), node.Config.Health);
         if ((deadline is null && !isUnreachable) || node.Config.Failover.Mode == FailoverMode.Manual || state.IsSuspended)
         {
             _standbyPosition = null;
@@ -41,7 +41,8 @@ internal sealed class LeaderFitness(NodeContext node)
         var reports = await node.Store.GetReportsAsync(cancellationToken);
         NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
         var why = isUnreachable ? "the health observers report that this node is unhealthy" : Overdue(server, deadline!.Value, others);
-        return why is not null && new ElectionBallot(state).AsGuarded().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
+        return why is not null
+            && new ElectionBallot(state).AssumeWatchdogArmed().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
             ? why
             : null;
     }

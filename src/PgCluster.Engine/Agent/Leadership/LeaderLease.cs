@@ -10,7 +10,7 @@ namespace PgCluster.Engine.Agent;
 /// must do so under <see cref="Token"/>.
 /// </summary>
 internal sealed partial class LeaderLease(
-    string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger) : IAsyncDisposable
+    string node, LeaderTiming timing, IClusterStore store, ISoftwareWatchdog guard, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     // The limit of heartbeats in flight. A heartbeat that etcd has not acknowledged must not delay the next one.
     private const int MaxHeartbeatsInFlight = 4;
@@ -44,7 +44,7 @@ internal sealed partial class LeaderLease(
 
     /// <summary>
     /// Called at most once per term, with the term and the cause, when the lease was not renewed in time or the watchdog cannot be started.
-    /// The server must stop within <see cref="LeaderTiming.StopBudget"/>.
+    /// The server must stop within <see cref="LeaderTiming.CleanStopTimeout"/>.
     /// </summary>
     public Action<string, string>? OnLost { get; set; }
 
@@ -53,10 +53,10 @@ internal sealed partial class LeaderLease(
     /// if every other node promises not to elect a leader for one lease length, which counts as a renewal from the time of the call. Its
     /// bool argument is true if etcd responds but is full.
     /// </summary>
-    public Func<LeaderRecord, bool, CancellationToken, Task<bool>>? AskOthers { get; set; }
+    public Func<LeaderRecord, bool, CancellationToken, Task<bool>>? RequestConfirmation { get; set; }
 
     /// <summary>Requests the etcd lease for a <see cref="TakeAsync"/> that may follow.</summary>
-    public EarlyLease AskEarly(CancellationToken cancellationToken) => new(store.GrantLeaseAsync(timing.TimeToLive, cancellationToken));
+    public EarlyLease RequestEarly(CancellationToken cancellationToken) => new(store.GrantLeaseAsync(timing.TimeToLive, cancellationToken));
 
     /// <summary>
     /// Acquires the leader lease in one transaction. Returns false, with etcd unchanged, if the leader key differs from
@@ -69,7 +69,7 @@ internal sealed partial class LeaderLease(
     /// <param name="cancellationToken">
     /// Cancels the attempt. If the key has already been written, it remains until its lease expires.
     /// </param>
-    /// <param name="early">The result of <see cref="AskEarly"/>; null to request a lease now.</param>
+    /// <param name="early">The result of <see cref="RequestEarly"/>; null to request a lease now.</param>
     public async Task<bool> TakeAsync(
         StoreEntry? current, LastLeader begins, IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations,
         EarlyLease? early, CancellationToken cancellationToken)
@@ -239,9 +239,9 @@ internal sealed partial class LeaderLease(
 
     /// <summary>
     /// Prepares for a handoff to this node's next agent process, which acquires the lease when it starts. From now on, heartbeats of
-    /// another term do not mean that the lease is lost. <see cref="UntilRelievedAsync"/> waits for them.
+    /// another term do not mean that the lease is lost. <see cref="RenewUntilReplacedAsync"/> waits for them.
     /// </summary>
-    public void AwaitRelief()
+    public void ExpectSuccessor()
     {
         if (_hold is { } hold)
         {
@@ -252,18 +252,18 @@ internal sealed partial class LeaderLease(
     /// <summary>
     /// True if this node is not the leader, or etcd still accepts its heartbeats. Without etcd a successor could not acquire the lease.
     /// </summary>
-    public bool CanBeRelieved => _hold is not { IsReplaced: false } hold || time.GetElapsedTime(hold.HeartbeatAt) < timing.TimeToLive / 2;
+    public bool CanHandOff => _hold is not { IsReplaced: false } hold || time.GetElapsedTime(hold.HeartbeatAt) < timing.TimeToLive / 2;
 
     /// <summary>
     /// Keeps renewing until another term sends heartbeats. Assumes that the successor has failed after one lease length during which etcd
     /// was available.
     /// </summary>
-    public async Task UntilRelievedAsync()
+    public async Task RenewUntilReplacedAsync()
     {
         var began = time.GetTimestamp();
         while (_hold is { IsReplaced: false, Token.IsCancellationRequested: false } && time.GetElapsedTime(began) < timing.TimeToLive)
         {
-            if (!CanBeRelieved)
+            if (!CanHandOff)
             {
                 began = time.GetTimestamp();
             }
@@ -339,7 +339,7 @@ internal sealed partial class LeaderLease(
                     return;
                 }
 
-                if (AskOthers is not null && hold.IsGuarded && asking.IsCompleted && age > timing.TimeToLive / 2)
+                if (RequestConfirmation is not null && hold.IsGuarded && asking.IsCompleted && age > timing.TimeToLive / 2)
                 {
                     asking = AskAsync(hold, left);
                 }
@@ -415,7 +415,7 @@ internal sealed partial class LeaderLease(
         using var end = new TimeLimit(timeout, time, hold.Token);
         try
         {
-            if (await AskOthers!(hold.Record, hold.IsStoreFull, end.Token))
+            if (await RequestConfirmation!(hold.Record, hold.IsStoreFull, end.Token))
             {
                 hold.ConfirmedAt = askedAt;
                 LogVouched(_node, time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);

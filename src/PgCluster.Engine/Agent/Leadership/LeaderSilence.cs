@@ -43,17 +43,17 @@ internal sealed class LeaderSilence(TimeProvider time)
     /// <param name="leader">The leader.</param>
     /// <param name="last">The leader's record. It must not have been read before <paramref name="leader"/>.</param>
     /// <param name="heartbeat">The heartbeat key. It must not have been read before <paramref name="leader"/>.</param>
-    public TimeSpan? UntilOver(LeaderRecord leader, LastLeader? last, StoreEntry? heartbeat) =>
+    public TimeSpan? UntilExpired(LeaderRecord leader, LastLeader? last, StoreEntry? heartbeat) =>
         Until(leader, last, heartbeat, static t => t.TimeToLive);
 
     /// <summary>
-    /// Like <see cref="UntilOver"/>, but until the leader's watchdog has killed its server. After that, detaching a standby for a vote
+    /// Like <see cref="UntilExpired"/>, but until the leader's watchdog has killed its server. After that, detaching a standby for a vote
     /// cannot harm the leader.
     /// </summary>
     public TimeSpan? UntilKilled(LeaderRecord leader, LastLeader? last, StoreEntry? heartbeat) =>
         Until(leader, last, heartbeat, static t => t.KillAfter);
 
-    /// <summary>Like <see cref="UntilOver"/>, but until the leader is suspected of having failed.</summary>
+    /// <summary>Like <see cref="UntilExpired"/>, but until the leader is suspected of having failed.</summary>
     public TimeSpan? UntilSuspected(LeaderRecord leader, LastLeader? last, StoreEntry? heartbeat) =>
         Until(leader, last, heartbeat, static t => t.SuspectAfter);
 

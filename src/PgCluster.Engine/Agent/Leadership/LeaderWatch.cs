@@ -91,7 +91,7 @@ internal sealed class LeaderWatch(NodeContext node, NodeElection election)
             return false;
         }
 
-        node.RefuseUnlessOurs(node.Status);
+        node.ThrowIfUnmanaged(node.Status);
         await node.RepointAsync(node.UpstreamOf(leader.Node), cancellationToken);
         return true;
     }

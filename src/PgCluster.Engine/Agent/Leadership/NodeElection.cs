@@ -19,7 +19,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     /// <summary>Waits for this node's turn. Returns the ballot; null when no election may be held.</summary>
     public async Task<ElectionBallot?> OpenAsync(ClusterState state, CancellationToken cancellationToken)
     {
-        if (ElectionDelay.WaitOf(node.Self.Name, node.LastSaidByLeader?.Postgres) is { Ticks: > 0 } wait)
+        if (ElectionDelay.WaitOf(node.Self.Name, node.LastLeaderReport?.Postgres) is { Ticks: > 0 } wait)
         {
             await Task.Delay(wait, node.Time, cancellationToken);
             state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
@@ -67,7 +67,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     public async Task<StoreEntry?> UntilLeaseIsOverAsync(ElectionBallot ballot, CancellationToken cancellationToken)
     {
         if (ballot.State.Leader is not { } silent
-            || node.Silence.UntilOver(silent, ballot.LastLeader, ballot.State.Heartbeat) is not { } left)
+            || node.Silence.UntilExpired(silent, ballot.LastLeader, ballot.State.Heartbeat) is not { } left)
         {
             return ballot.State[StoreKeys.Leader];
         }
@@ -108,11 +108,11 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         {
             // A stopped former primary counts as a vote, so no job may connect it to the lost leader afterwards.
             _ = node.Jobs.CancelAsync(job, new JobCancellation("the cluster has no leader, and this node must vote in an election"));
-            await node.Jobs.UntilEndedAsync(job, new LeaderTiming(node.Config.Leader.Ttl).StopBudget, cancellationToken);
+            await node.Jobs.UntilEndedAsync(job, new LeaderTiming(node.Config.Leader.Ttl).CleanStopTimeout, cancellationToken);
             status = await node.Server.ProbeAsync(cancellationToken);
         }
 
-        node.RefuseUnlessOurs(status);
+        node.ThrowIfUnmanaged(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
             // A standby that ignores the reload is restarted. If that fails, a later round must start it.
@@ -153,7 +153,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     private async Task ReportNoWinnerAsync(
         LastLeader lost, ElectionVerdict verdict, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)
     {
-        if (_reportedTerm != lost.Term && node.OthersHadTheirChance)
+        if (_reportedTerm != lost.Term && node.ElectionIsOverdue)
         {
             var why = $"{lost.DescribeLoss()}; no standby can be promoted automatically: {verdict.Evidence}";
             var report = node.History.Describe("election", why, lost.Node, verdict, began);

@@ -24,8 +24,8 @@ internal sealed class NodeFailsafe
     public NodeFailsafe(NodeContext node)
     {
         _node = node;
-        GoOn();
-        node.Lease.AskOthers = AskAsync;
+        AssumePromised();
+        node.Lease.RequestConfirmation = AskAsync;
     }
 
     /// <summary>True while this node has promised not to elect another leader.</summary>
@@ -41,7 +41,7 @@ internal sealed class NodeFailsafe
     }
 
     /// <summary>Acts as if this agent had just promised, because the previous agent process may have.</summary>
-    public void GoOn()
+    public void AssumePromised()
     {
         lock (_sync)
         {

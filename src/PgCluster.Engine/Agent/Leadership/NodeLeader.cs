@@ -28,7 +28,7 @@ internal sealed class NodeLeader(
             LastLeader = ballot.LastLeader,
             Decision = ballot.State.Operation
         };
-        if (now.IsForeign || now.AnotherOutranks || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
+        if (now.IsForeign || now.IsSuperseded || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
             && await startCheck.CompareWithStoreAsync(status, ballot.LastLeader, cancellationToken) is not null))
         {
             return false;
@@ -62,7 +62,7 @@ internal sealed class NodeLeader(
     /// Acquires the lease for a server that is already running as a primary. If the watchdog cannot be started, the server is stopped,
     /// because nothing would stop it in time once another node is elected. It keeps running if no other node may be elected.
     /// </summary>
-    public async Task LeadRunningAsync(NodeSituation situation, CancellationToken cancellationToken)
+    public async Task AcquireForRunningPrimaryAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         // Wait only until the next round is due, because that round may find another leader.
         var ensured = node.Guard.Ensuring;
@@ -86,7 +86,7 @@ internal sealed class NodeLeader(
     }
 
     /// <summary>Starts the server that this agent stopped for a restart. The node keeps the lease throughout.</summary>
-    public RunningJob ComeBack()
+    public RunningJob StartAfterRestart()
     {
         // The standbys need time to reconnect, so they get the same grace period as after a failover.
         synchronous.ExpectStandbys();
@@ -121,7 +121,7 @@ internal sealed class NodeLeader(
     /// acknowledged.
     /// </summary>
     /// <param name="recorded">The recorded policies, as this round has read them.</param>
-    public async Task SpeakAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
+    public async Task RecordProgressAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
     {
         LastServing = (status, recorded);
         var step = synchronous.Look(status, recorded);

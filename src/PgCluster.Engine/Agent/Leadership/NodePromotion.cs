@@ -52,7 +52,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
     public async Task<OperationDecision> DecideForSelfAsync(
         OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
     {
-        var lease = node.Lease.AskEarly(cancellationToken);
+        var lease = node.Lease.RequestEarly(cancellationToken);
         await using var unclaimed = lease;
 
         // Probe again: the caller's probe may predate the old primary's last WAL, and the fork position is recorded in etcd.

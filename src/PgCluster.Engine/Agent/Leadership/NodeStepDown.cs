@@ -9,7 +9,7 @@ internal sealed class NodeStepDown(NodeContext node)
     /// <summary>The latest step-down that <see cref="Begin"/> started.</summary>
     public Task Unfinished { get; private set; } = Task.CompletedTask;
 
-    private TimeSpan StopBudget => new LeaderTiming(node.Config.Leader.Ttl).StopBudget;
+    private TimeSpan CleanStopTimeout => new LeaderTiming(node.Config.Leader.Ttl).CleanStopTimeout;
 
     /// <summary>Steps down in the background and without the gate, for a term whose lease is lost. A later term is not released.</summary>
     public void Begin(string why, string term) =>
@@ -49,7 +49,7 @@ internal sealed class NodeStepDown(NodeContext node)
         NodeLog.SteppingDown(node.Logger, why);
         node.Intend(i => i.Stop());
         var (began, how) = (node.History.Now, "stopped");
-        using var limit = new CancellationTokenSource(StopBudget, node.Time);
+        using var limit = new CancellationTokenSource(CleanStopTimeout, node.Time);
         try
         {
             // Wait for the cancelled job. Otherwise a start job could launch its postmaster after the stop.
@@ -86,7 +86,7 @@ internal sealed class NodeStepDown(NodeContext node)
     /// </summary>
     private async Task KillAsync()
     {
-        using var limit = new CancellationTokenSource(StopBudget, node.Time);
+        using var limit = new CancellationTokenSource(CleanStopTimeout, node.Time);
         try
         {
             await node.Server.Process.KillAsync(limit.Token);

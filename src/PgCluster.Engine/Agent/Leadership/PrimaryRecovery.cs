@@ -25,7 +25,7 @@ internal sealed class PrimaryRecovery(
     /// <summary>
     /// Acquires the lease and starts the server. For a stopped server that was the last primary, when there is no leader.
     /// </summary>
-    public async Task LeadAgainAsync(NodeSituation situation, CancellationToken cancellationToken)
+    public async Task ReacquireAndStartAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         if (await leader.LeadAsync(situation.Server, cancellationToken) && !await FindLostWalAsync(situation, cancellationToken))
         {

@@ -24,7 +24,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
     /// </summary>
     public async Task<string?> CompareWithPeersAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
     {
-        var brief = CrashRule.ChanceForOthers(node.Config);
+        var brief = CrashRule.ElectionGracePeriod(node.Config);
         var commitsWait = await node.Store.GetSynchronousAsync(cancellationToken) is { Count: > 0 };
         using var limit = new TimeLimit(commitsWait ? node.Config.Failover.FollowTimeout : brief, node.Time, cancellationToken);
         var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(async n =>

@@ -10,7 +10,7 @@ internal sealed class NodeRejoin(NodeContext node)
     private const int MaxFailedRepoints = 3;
     private static readonly TimeSpan BaseBackupRetryInterval = TimeSpan.FromHours(1);
 
-    private readonly RejoinPause _pause = new(node.Time);
+    private readonly RejoinBackoff _pause = new(node.Time);
 
     // When a readable standby was last stopped for a base backup that then failed; 0 for never.
     private long _baseBackupFailedAt;
@@ -181,7 +181,7 @@ internal sealed class NodeRejoin(NodeContext node)
 
         // Mark the stop as the agent's, so that a later round continues after a failure. A base backup that has not been started yet would
         // otherwise look like a server that an operator stopped.
-        node.Intend(i => plan.Method == RejoinMethod.Follow ? i.TakeCharge() : i.Stop());
+        node.Intend(i => plan.Method == RejoinMethod.Follow ? i.BeginStart() : i.Stop());
         if (plan.Method != RejoinMethod.Follow && hasData)
         {
             await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);

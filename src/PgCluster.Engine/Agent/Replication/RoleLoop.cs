@@ -70,7 +70,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                 NodeLog.Defect(_node.Logger, e);
             }
 
-            await Task.Delay(_node.Time.OnBeat(_node.Config.Agent.ProbeInterval), _node.Time, cancellationToken);
+            await Task.Delay(_node.Time.AlignToTick(_node.Config.Agent.ProbeInterval), _node.Time, cancellationToken);
         }
     }
 

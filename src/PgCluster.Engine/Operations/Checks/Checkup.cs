@@ -225,7 +225,7 @@ internal static class Checkup
             yield return check;
         }
 
-        foreach (var check in view.Nodes.Select(WhatStaysBehind.Collations).OfType<PreflightCheck>())
+        foreach (var check in view.Nodes.Select(FailoverSideEffects.Collations).OfType<PreflightCheck>())
         {
             yield return check;
         }

@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Operations;
 /// <summary>Judges <see cref="NextStart"/>: the agent can start its server, is started at boot, and has no competitor.</summary>
 internal static class NextStartChecks
 {
-    public const string LetsGo = "ServiceLetsGo";
+    public const string ServiceCheckName = "ServiceLetsGo";
 
     private const string CanStart = "ServerCanStart";
     private const string AtBoot = "AgentStartsAtBoot";
@@ -29,7 +29,7 @@ internal static class NextStartChecks
 
     /// <summary>Whether the service that started a server leaves the next one alone; nothing for hosts without units.</summary>
     public static IEnumerable<PreflightCheck> Keepers(IReadOnlyList<(string Name, NextStart? Start)> nodes) =>
-        Judge(LetsGo, Hosts(nodes), KeeperOf, names => $"no other systemd service stops or restarts the server on {names}");
+        Judge(ServiceCheckName, Hosts(nodes), KeeperOf, names => $"no other systemd service stops or restarts the server on {names}");
 
     /// <summary>Only what is known to keep the server down: for an operation that is about to stop it.</summary>
     public static IEnumerable<PreflightCheck> Obstacles(string node, NextStart? start) => (start?.Obstacles ?? []).Select(obstacle =>
@@ -38,7 +38,7 @@ internal static class NextStartChecks
             Reason.InvalidConfiguration));
 
     /// <summary>The warning for a service that still acts when its server ends.</summary>
-    public static PreflightCheck KeptBy(string node, string unit) => new(LetsGo, CheckStatus.Warning,
+    public static PreflightCheck StartedByService(string node, string unit) => new(ServiceCheckName, CheckStatus.Warning,
         $"{unit} started PostgreSQL on {node}; when that server exits, systemd may also stop the next one that the agent starts",
         Disarm(node, unit));
 
@@ -102,13 +102,14 @@ internal static class NextStartChecks
 
     private static PreflightCheck[] KeeperOf(string node, HostUnits units) => units switch
     {
-        { Unread: not null } => [Unknown(LetsGo, node, units)],
-        { Keeper: { ActsOnExit: true } keeper } => [KeptBy(node, keeper.Name)],
+        { Unread: not null } => [Unknown(ServiceCheckName, node, units)],
+        { Keeper: { ActsOnExit: true } keeper } => [StartedByService(node, keeper.Name)],
 
         // The package stops its units even when they are masked.
         { Keeper: { } keeper } when keeper.Name == units.Debian?.Name =>
         [
-            new(LetsGo, CheckStatus.Warning, $"the server of {node} still runs in {keeper.Name}, so a package upgrade would stop it",
+            new(ServiceCheckName, CheckStatus.Warning,
+                $"the server of {node} still runs in {keeper.Name}, so a package upgrade would stop it",
                 $"{Setup(node)}, or Restart-PgClusterNode {node}"),
         ],
         _ => [],

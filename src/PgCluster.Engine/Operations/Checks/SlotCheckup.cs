@@ -55,7 +55,8 @@ internal static class SlotCheckup
         string[] old = [.. held.Where(h => h.Slot.XminAge > (!h.Slot.Active && IsOurs(h.Slot) ? OldIdleXmin : OldXmin)).Select(Describe)];
         yield return old.Length == 0
             ? new("SlotHorizon", CheckStatus.Passed, $"the slot with the oldest xmin is {Describe(held[0])}")
-            : new("SlotHorizon", CheckStatus.Warning, $"replication slots keep VACUUM from removing rows: {WhatStaysBehind.Listed(old)}",
+            : new(
+                "SlotHorizon", CheckStatus.Warning, $"replication slots keep VACUUM from removing rows: {FailoverSideEffects.Listed(old)}",
                 "for an active slot, finish the old transaction on its standby or let its consumer catch up; for an idle slot, start "
                     + "its node or consumer, or drop the slot, which also releases its WAL");
 

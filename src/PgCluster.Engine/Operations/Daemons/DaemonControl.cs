@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Operations;
 internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, TimeProvider time)
 {
     /// <summary>Longest wait for a successor: for its start, for the work that has to end, and for the takeover.</summary>
-    public static readonly TimeSpan ToReplace = TimeSpan.FromMinutes(2);
+    public static readonly TimeSpan ReplacementTimeout = TimeSpan.FromMinutes(2);
 
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan ToAnswer = TimeSpan.FromSeconds(5);
@@ -20,15 +20,15 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
     /// rehearsal.
     /// </returns>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it came to nothing, and the daemon goes on.</exception>
-    public async Task<ClusterDaemon> StartSuccessorAsync(SeenDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
+    public async Task<ClusterDaemon> StartSuccessorAsync(ObservedDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
     {
         var (daemon, wanted) = (sighting.Daemon, order.Kind == DaemonOrderKind.Upgrade ? DaemonState.Running : DaemonState.Rehearsed);
-        var before = (await observer.ObserveAsync(cancellationToken)).Sightings;
+        var before = (await observer.ObserveAsync(cancellationToken)).ObservedDaemons;
         await peers.Daemons(sighting.Keeper).OrderAsync(daemon, order, cancellationToken);
         var told = time.GetTimestamp();
         while (true)
         {
-            var now = (await observer.ObserveAsync(cancellationToken)).Sightings.Select(s => s.Daemon)
+            var now = (await observer.ObserveAsync(cancellationToken)).ObservedDaemons.Select(s => s.Daemon)
                 .Where(d => d.Machine == daemon.Machine && d.Name == daemon.Name).ToArray();
             var others = now.Where(d => !before.Any(b => b.Daemon.IsSameProcessAs(d))).ToArray();
             if (others.FirstOrDefault(d => d.StartedBy == daemon.Pid
@@ -73,7 +73,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
             {
                 (connections, silentSince) = (still.Connections, null);
             }
-            else if (census.Silent.Count == 0 || census.Sightings.Any(s => s.Daemon.Machine == daemon.Machine))
+            else if (census.Silent.Count == 0 || census.ObservedDaemons.Any(s => s.Daemon.Machine == daemon.Machine))
             {
                 return connections;
             }
@@ -92,14 +92,14 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         CancellationToken cancellationToken)
     {
         var census = await observer.ObserveAsync(cancellationToken);
-        return ([.. census.Sightings.Select(s => s.Daemon).Where(d => d.State != DaemonState.Rehearsed)], census.Silent);
+        return ([.. census.ObservedDaemons.Select(s => s.Daemon).Where(d => d.State != DaemonState.Rehearsed)], census.Silent);
     }
 
     /// <summary>Starts the program of a daemon to see whether it could take over; the daemon goes on.</summary>
     public async Task<DaemonRehearsal> RehearseAsync(ClusterDaemon daemon, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        using var budget = new TimeLimit(ToReplace, time, cancellationToken);
+        using var budget = new TimeLimit(ReplacementTimeout, time, cancellationToken);
         DaemonRehearsal Result(bool succeeded, string version, string detail) =>
             new(
                 daemon.Cluster, daemon.Name, daemon.Machine, succeeded, daemon.Version, version,
@@ -120,7 +120,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return Result(
-                false, "", string.Create(CultureInfo.InvariantCulture, $"the dry run did not finish within {ToReplace.TotalSeconds:0} s"));
+                false, "",
+                string.Create(CultureInfo.InvariantCulture, $"the dry run did not finish within {ReplacementTimeout.TotalSeconds:0} s"));
         }
     }
 
@@ -154,8 +155,8 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         }
     }
 
-    private async Task<SeenDaemon> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
-        (await observer.ObserveAsync(cancellationToken)).AtWork.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
+    private async Task<ObservedDaemon> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
+        (await observer.ObserveAsync(cancellationToken)).RunningDaemons.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
         ?? throw new PgClusterException(Reason.PlanStale, string.Create(
             CultureInfo.InvariantCulture,
             $"pid {daemon.Pid} on {daemon.Machine} is no longer running as {daemon.Name}")) { Target = daemon.Name };

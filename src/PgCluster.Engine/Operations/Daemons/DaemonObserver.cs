@@ -19,7 +19,7 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
         var answers = await Task.WhenAll(_keepers.Select(keeper => AskAsync(keeper, cancellationToken)));
         return new DaemonList(
             [
-                .. answers.SelectMany(a => a.Daemons.Select(d => new SeenDaemon(d, a.Keeper)))
+                .. answers.SelectMany(a => a.Daemons.Select(d => new ObservedDaemon(d, a.Keeper)))
                     .GroupBy(s => (s.Daemon.Machine, s.Daemon.Name, s.Daemon.Pid, s.Daemon.StartTicks))
                     .Select(same => same.MaxBy(s => s.Daemon.State)!)
                     .OrderBy(s => s.Daemon.Machine, StringComparer.Ordinal).ThenBy(s => s.Daemon.Name, StringComparer.Ordinal)
@@ -49,18 +49,21 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
 }
 
 /// <summary>The daemons of a cluster, as far as anybody tells of them.</summary>
-/// <param name="Sightings">Each once, by machine and name.</param>
+/// <param name="ObservedDaemons">Each once, by machine and name.</param>
 /// <param name="Silent">Who did not answer, and why.</param>
-internal sealed record DaemonList(IReadOnlyList<SeenDaemon> Sightings, IReadOnlyList<PgClusterException> Silent)
+internal sealed record DaemonList(IReadOnlyList<ObservedDaemon> ObservedDaemons, IReadOnlyList<PgClusterException> Silent)
 {
     /// <summary>Those that can be told something: what is left of others is not among them.</summary>
-    public IReadOnlyList<SeenDaemon> AtWork => [.. Sightings.Where(s => s.Daemon.State == DaemonState.Running)];
+    public IReadOnlyList<ObservedDaemon> RunningDaemons => [.. ObservedDaemons.Where(s => s.Daemon.State == DaemonState.Running)];
 
     /// <summary>Those whose processes are there.</summary>
     public IReadOnlyList<ClusterDaemon> Alive =>
-        [.. Sightings.Select(s => s.Daemon).Where(d => d.State is DaemonState.Starting or DaemonState.Running or DaemonState.Draining)];
+        [
+            .. ObservedDaemons.Select(s => s.Daemon)
+                .Where(d => d.State is DaemonState.Starting or DaemonState.Running or DaemonState.Draining)
+        ];
 }
 
 /// <summary>A daemon, and who can tell it something.</summary>
 /// <param name="Keeper">A keeper on its machine.</param>
-internal sealed record SeenDaemon(ClusterDaemon Daemon, string Keeper);
+internal sealed record ObservedDaemon(ClusterDaemon Daemon, string Keeper);

@@ -36,14 +36,16 @@ internal static class DaemonUpgradeChecks
 
     /// <summary>The daemons at work that were asked for.</summary>
     public static IEnumerable<ClusterDaemon> Chosen(DaemonList census, DaemonUpgradeRequest request) =>
-        census.AtWork.Select(s => s.Daemon)
+        census.RunningDaemons.Select(s => s.Daemon)
             .Where(d => request.Names is null || request.Names.Contains(d.Name, StringComparer.OrdinalIgnoreCase));
 
     private static IEnumerable<PreflightCheck> Unknown(DaemonList census, DaemonUpgradeRequest request) =>
-        (request.Names ?? []).Where(name => census.AtWork.All(s => !string.Equals(s.Daemon.Name, name, StringComparison.OrdinalIgnoreCase)))
+        (request.Names ?? [])
+            .Where(name => census.RunningDaemons.All(s => !string.Equals(s.Daemon.Name, name, StringComparison.OrdinalIgnoreCase)))
             .Select(name => new PreflightCheck(
                 "DaemonKnown", CheckStatus.Failed,
-                $"no daemon named {name} is running; the running daemons are {string.Join(", ", census.AtWork.Select(s => s.Daemon.Name))}",
+                $"no daemon named {name} is running; "
+                    + $"the running daemons are {string.Join(", ", census.RunningDaemons.Select(s => s.Daemon.Name))}",
                 "specify one of these daemons, or start the missing one", Reason.InvalidArgument));
 
     private static PreflightCheck Followable(ClusterDaemon daemon) => daemon.CanBeFollowed

@@ -27,7 +27,7 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
     public OperationPlan Decide(ClusterView view, DaemonList daemons)
     {
         var (judged, inOrder) = DaemonUpgradeChecks.Assess(view, daemons, request);
-        return MakePlan(judged, () => AddSteps(inOrder, request.DrainTimeout ?? Config.Agent.DrainTimeout));
+        return CreatePlan(judged, () => AddSteps(inOrder, request.DrainTimeout ?? Config.Agent.DrainTimeout));
     }
 
     private void AddSteps(ClusterDaemon[] daemons, TimeSpan drain)
@@ -40,14 +40,14 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
         foreach (var daemon in daemons)
         {
             Step("rehearse", $"start {daemon.Program} in a dry run of the handoff",
-                [daemon.Name], DaemonControl.ToReplace, Guarded(ct => RehearseAsync(daemon.Name, ct)));
+                [daemon.Name], DaemonControl.ReplacementTimeout, Guarded(ct => RehearseAsync(daemon.Name, ct)));
         }
 
         foreach (var daemon in daemons)
         {
             Step(StepNames.Follow,
                 $"replace pid {daemon.Pid} ({daemon.Version}) on {daemon.Machine} with {daemon.Program}",
-                [daemon.Name], DaemonControl.ToReplace, Guarded(ct => ReplaceAsync(daemon.Name, ct)));
+                [daemon.Name], DaemonControl.ReplacementTimeout, Guarded(ct => ReplaceAsync(daemon.Name, ct)));
             Step("drain", string.Create(
                 CultureInfo.InvariantCulture,
                 $"wait until pid {daemon.Pid} exits (its connections get up to {drain.TotalSeconds:0.###} s to finish)"),
@@ -82,9 +82,9 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
         return string.Create(CultureInfo.InvariantCulture, $"pid {old.Pid} exited; it last reported {left} connections");
     }
 
-    private async Task<SeenDaemon> FindAsync(string name, CancellationToken cancellationToken)
+    private async Task<ObservedDaemon> FindAsync(string name, CancellationToken cancellationToken)
     {
-        var found = (await Daemons.ObserveAsync(cancellationToken)).AtWork.Where(s => s.Daemon.Name == name).ToArray();
+        var found = (await Daemons.ObserveAsync(cancellationToken)).RunningDaemons.Where(s => s.Daemon.Name == name).ToArray();
         return found is [var one] ? one : throw new PgClusterException(
             Reason.PlanStale,
             found.Length == 0

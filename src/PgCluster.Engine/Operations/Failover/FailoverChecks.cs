@@ -166,11 +166,11 @@ internal static class FailoverChecks
 
     /// <summary>After a database move to another cluster, this cluster can still fail over, but must not touch the poolers.</summary>
     internal static IEnumerable<PoolerObservation> PoolersInUse(ClusterView view) =>
-        view.Redirect is { LeadsAway: true } ? [] : view.Poolers;
+        view.Redirect is { PointsOutsideCluster: true } ? [] : view.Poolers;
 
     internal static IEnumerable<PreflightCheck> Redirected(ClusterView view)
     {
-        if (view.Redirect is { } redirect && (redirect.LeadsAway || redirect.State == RedirectState.Pending))
+        if (view.Redirect is { } redirect && (redirect.PointsOutsideCluster || redirect.State == RedirectState.Pending))
         {
             yield return redirect.InForce is { InCluster: false } away
                 ? new("ClientsElsewhere", CheckStatus.Warning,

@@ -65,11 +65,11 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     public OperationPlan Decide(ClusterView view)
     {
-        _areClientsElsewhere = view.Redirect is { LeadsAway: true };
+        _areClientsElsewhere = view.Redirect is { PointsOutsideCluster: true };
         _toRepoint = [.. FailoverChecks.PoolersInUse(view).Where(p => p.Pooler.State != PoolerState.Unreachable).Select(p => p.Name)];
-        _toPause = [.. FailoverChecks.PoolersInUse(view).Where(p => p.IsToPause).Select(p => p.Name)];
+        _toPause = [.. FailoverChecks.PoolersInUse(view).Where(p => p.ShouldPause).Select(p => p.Name)];
         var assessed = DataLossCheck.Restrict(Cluster.Manager.AssessFailover(view, request, Options), Config, Certificate);
-        return MakePlan(assessed, () => AddSteps(view, Plan.To!));
+        return CreatePlan(assessed, () => AddSteps(view, Plan.To!));
     }
 
     protected abstract void AddSteps(ClusterView view, string target);
@@ -92,11 +92,11 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             ct => RepointAndResumeAsync(_toRepoint, isLast: false, ct));
         Step(
             StepNames.Resume, "resume the poolers", _toPause, Options.PauseExpiry, ct => ResumeRemainingAsync(_toPause, ct),
-            triesAgain: true);
+            isRetried: true);
         Step(
             "publish", $"confirm that etcd lists {Plan.To} as the primary", null, Options.FollowTimeout,
             ct => ConfirmPublishedAsync(Target, ct),
-            triesAgain: true);
+            isRetried: true);
     }
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -144,7 +144,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     /// <summary>
     /// Waits until etcd lists the node and every pooler of the plan points to it. An undo uses this for the node that ends up as primary.
     /// </summary>
-    protected async Task<string> LeadToAsync(NodeConfig node, CancellationToken cancellationToken)
+    protected async Task<string> RepointToAsync(NodeConfig node, CancellationToken cancellationToken)
     {
         await ConfirmPublishedAsync(node, cancellationToken);
         return _toRepoint.Length > 0
@@ -166,7 +166,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
         // The plan pauses and repoints the poolers only if they point to this cluster.
         var redirect = await Store.GetRedirectAsync(cancellationToken);
-        if ((redirect is { LeadsAway: true }) != _areClientsElsewhere)
+        if ((redirect is { PointsOutsideCluster: true }) != _areClientsElsewhere)
         {
             throw new PgClusterException(
                 Reason.PlanStale, $"the poolers were repointed to {redirect?.ToString() ?? "the primary"} after planning");
@@ -175,7 +175,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
 
         // In a forced failover the clients have already lost their primary.
-        if (redirect is not { LeadsAway: true } && !Plan.Forced)
+        if (redirect is not { PointsOutsideCluster: true } && !Plan.Forced)
         {
             using var prepareTimeout = new TimeLimit(Options.HealthCheckTimeout / 4, Time, cancellationToken);
             await Task.WhenAll(

@@ -44,7 +44,7 @@ internal static class SlotChecks
     /// <summary>Warns about physical slots on the primary that the agents do not copy to the standbys.</summary>
     internal static PreflightCheck Undeclared(string primary, IReadOnlyCollection<string> slots) =>
         new("UndeclaredSlots", CheckStatus.Warning,
-            $"these physical slots on {primary} are not declared and would be lost in a failover: {WhatStaysBehind.Listed(slots)}",
+            $"these physical slots on {primary} are not declared and would be lost in a failover: {FailoverSideEffects.Listed(slots)}",
             "add them to rejoin.external_slots on every node, or drop them if they are unused");
 
     /// <summary>Checks that a standby has a usable copy of every declared slot.</summary>
@@ -52,7 +52,7 @@ internal static class SlotChecks
     internal static PreflightCheck Declared(string standby, IReadOnlyCollection<string> lost) => lost.Count == 0
         ? new("ExternalSlots", CheckStatus.Passed, $"{standby} retains the WAL of every external slot")
         : new("ExternalSlots", CheckStatus.Failed,
-            $"{standby} does not retain all WAL that the consumers of these slots need: {WhatStaysBehind.Listed(lost)}",
+            $"{standby} does not retain all WAL that the consumers of these slots need: {FailoverSideEffects.Listed(lost)}",
             $"let the consumers catch up, and check rejoin.external_slots and max_replication_slots on {standby}; "
                 + $"-Force accepts a gap in their WAL");
 
@@ -64,7 +64,7 @@ internal static class SlotChecks
         }
 
         return new("Slots", request.Force ? CheckStatus.Warning : CheckStatus.Failed,
-            $"logical slots of {primary.Name} are not on {next?.Name ?? "a standby"} and would be lost: {WhatStaysBehind.Listed(lost)}",
+            $"logical slots of {primary.Name} are not on {next?.Name ?? "a standby"} and would be lost: {FailoverSideEffects.Listed(lost)}",
             LogicalSlots.CanBeCopied(server)
                 ? "let their consumers advance until the standby has synchronized the slots (see Test-PgCluster), "
                     + "drop the slots, or use -Force to accept their loss"

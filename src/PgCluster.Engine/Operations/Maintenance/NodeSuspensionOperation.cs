@@ -30,7 +30,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             : view);
     }
 
-    public OperationPlan Decide(ClusterView view) => MakePlan(NodeSuspensionChecks.Assess(view, request, Config), () =>
+    public OperationPlan Decide(ClusterView view) => CreatePlan(NodeSuspensionChecks.Assess(view, request, Config), () =>
     {
         if (request.HandsOver && view.Nodes.Count == 1)
         {

@@ -26,7 +26,7 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             ?? RepairChecks.Assess(view, request, await InspectAsync(view.Primary!.Name, cancellationToken)));
     }
 
-    public OperationPlan Decide(RepairPlan judged) => MakePlan((_judged = judged).Operation, () =>
+    public OperationPlan Decide(RepairPlan judged) => CreatePlan((_judged = judged).Operation, () =>
     {
         if (judged is not { Method: { } method, Name: var node, Upstream: var leader })
         {
@@ -36,8 +36,8 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         var (name, text, budget) = method switch
         {
             RepairMethod.Rewind =>
-                ("rewind", $"rewind {node} with pg_rewind and start it as a standby of {leader}", NoHurry),
-            RepairMethod.Clone => ("clone", $"replace the data directory of {node} with a base backup of {leader}", NoHurry),
+                ("rewind", $"rewind {node} with pg_rewind and start it as a standby of {leader}", UnlimitedTimeout),
+            RepairMethod.Clone => ("clone", $"replace the data directory of {node} with a base backup of {leader}", UnlimitedTimeout),
             _ => ("follow", $"start {node} as a standby of {leader}", Options.RestartTimeout + Options.FollowTimeout),
         };
         LockStep();

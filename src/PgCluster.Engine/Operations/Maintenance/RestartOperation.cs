@@ -35,7 +35,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     public OperationPlan Decide(ClusterView view)
     {
         var (judged, sequence) = RestartChecks.Assess(view, request, Options);
-        return MakePlan(judged, () => AddSteps(view, sequence));
+        return CreatePlan(judged, () => AddSteps(view, sequence));
     }
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -51,7 +51,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
             return;
         }
 
-        string[] poolers = [.. FailoverChecks.PoolersInUse(view).Where(p => p.IsToPause).Select(p => p.Name)];
+        string[] poolers = [.. FailoverChecks.PoolersInUse(view).Where(p => p.ShouldPause).Select(p => p.Name)];
         string[] standbys = [.. view.Nodes.Where(n => n.Node is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Name)];
         LockStep();
         Step("recheck", "verify that the cluster has not changed since planning", null, Options.HealthCheckTimeout,
@@ -105,7 +105,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
         var redirect = await Store.GetRedirectAsync(cancellationToken);
-        if (Plan.Targets.Contains(Primary) && redirect is not { LeadsAway: true })
+        if (Plan.Targets.Contains(Primary) && redirect is not { PointsOutsideCluster: true })
         {
             await _poolers.RefuseUnplannedAsync(toPause, Options, Time, cancellationToken);
         }

@@ -7,10 +7,10 @@ namespace PgCluster.Engine.Operations;
 internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file, AddNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {
-    public override OperationPlan Decide(MembershipFacts facts) => MakePlan(MembershipChecks.Add(facts, request), () =>
+    public override OperationPlan Decide(MembershipFacts facts) => CreatePlan(MembershipChecks.Add(facts, request), () =>
     {
         Step("member", $"add {request.Name} at {request.Host}:{request.Port} to the cluster", [request.Name], Options.LockTimeout,
-            WriteLocked("added", _ => MembershipChecks.RecordOf(request)), undo: ("revert the change", TakeBackAsync));
+            WriteLocked("added", _ => MembershipChecks.RecordOf(request)), undo: ("revert the change", RevertAsync));
         AgentsStep("wait until every agent has loaded the new node list", facts.Config.Nodes);
         if (request.Wait)
         {

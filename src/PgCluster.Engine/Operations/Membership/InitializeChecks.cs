@@ -59,8 +59,8 @@ internal static class InitializeChecks
         // An agent of an earlier version knows only the unit's name.
         var keepers = facts.Nodes.Where(
             n => n.Survey is { Service: not null, NextStart.Units: null } or { Service: not null, NextStart: null })
-            .Select(n => NextStartChecks.KeptBy(n.Name, n.Survey!.Service!)).Concat(NextStartChecks.Keepers(running));
-        var none = new PreflightCheck(NextStartChecks.LetsGo, CheckStatus.Passed, "no systemd service has started these servers");
+            .Select(n => NextStartChecks.StartedByService(n.Name, n.Survey!.Service!)).Concat(NextStartChecks.Keepers(running));
+        var none = new PreflightCheck(NextStartChecks.ServiceCheckName, CheckStatus.Passed, "no systemd service has started these servers");
 
         // AgentAnswers reports the nodes of which nothing is known.
         return

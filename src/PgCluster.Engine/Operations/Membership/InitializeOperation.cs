@@ -31,8 +31,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         Decide(await LookAsync(cancellationToken));
 
     public OperationPlan Decide(InitializeFacts facts) => request.New
-        ? MakePlan(NewClusterChecks.Assess(facts, request), AddStepsToMake)
-        : MakePlan(AdoptionChecks.Assess(facts), () => AddStepsToAdopt(facts));
+        ? CreatePlan(NewClusterChecks.Assess(facts, request), AddStepsToMake)
+        : CreatePlan(AdoptionChecks.Assess(facts), () => AddStepsToAdopt(facts));
 
     private void AddStepsToMake()
     {

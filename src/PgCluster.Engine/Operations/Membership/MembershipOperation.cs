@@ -85,7 +85,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
         return $"{result} at revision {_written}";
     }
 
-    protected async Task<string> UnwaitedAsync(CancellationToken cancellationToken)
+    protected async Task<string> WaitUntilNotSynchronousAsync(CancellationToken cancellationToken)
     {
         while (await Store.GetSynchronousAsync(cancellationToken) is { } policy
             && policy.InForce.Any(p => p.Standbys.Contains(name, StringComparer.OrdinalIgnoreCase)))
@@ -97,7 +97,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     }
 
     /// <summary>Puts back what stood there before this run, unless somebody else has written since.</summary>
-    protected async Task<string> TakeBackAsync(CancellationToken cancellationToken)
+    protected async Task<string> RevertAsync(CancellationToken cancellationToken)
     {
         if (_written == 0)
         {

@@ -7,13 +7,13 @@ namespace PgCluster.Engine.Operations;
 internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig file, RemoveNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {
-    public override OperationPlan Decide(MembershipFacts facts) => MakePlan(MembershipChecks.Remove(facts, request), () =>
+    public override OperationPlan Decide(MembershipFacts facts) => CreatePlan(MembershipChecks.Remove(facts, request), () =>
     {
         LockStep();
         if (CommitsWait)
         {
             Step("policy", $"replace {request.Name} as a synchronous standby", [Plan.From!], ToSettle,
-                LeavePolicyAsync, undo: ("allow it to be a synchronous standby again", TakeBackAsync));
+                LeavePolicyAsync, undo: ("allow it to be a synchronous standby again", RevertAsync));
         }
 
         Step(
@@ -30,7 +30,7 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
     {
         // A no_failover node cannot be a synchronous standby, so the leader's agent adds a replacement and then removes this node.
         await WriteAsync("marked no_failover", now => now with { NoFailover = true, By = Actor }, cancellationToken);
-        return await UnwaitedAsync(cancellationToken);
+        return await WaitUntilNotSynchronousAsync(cancellationToken);
     }
 
     private async Task<string> LeaveAsync(CancellationToken cancellationToken)

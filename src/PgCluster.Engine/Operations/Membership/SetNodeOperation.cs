@@ -8,21 +8,21 @@ internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file,
 {
     protected override string NothingToDo => $"{request.Name} already has these settings";
 
-    public override OperationPlan Decide(MembershipFacts facts) => MakePlan(MembershipChecks.Set(facts, request), () =>
+    public override OperationPlan Decide(MembershipFacts facts) => CreatePlan(MembershipChecks.Set(facts, request), () =>
     {
         var (node, changed) = (facts.Config.Node(request.Name), facts.After(request).Node(request.Name));
         if (NodeSettings.Differences(node, changed) is { Count: > 0 } differences)
         {
             Step("set", string.Join(", ", differences), [node.Name], Options.LockTimeout,
                 WriteLocked("saved", now => NodeSettings.Change(now, MembershipChecks.RecordOf(request))),
-                undo: ("revert the change", TakeBackAsync));
+                undo: ("revert the change", RevertAsync));
             AgentsStep("wait until every agent has loaded the new settings", facts.Config.Nodes);
         }
 
         if (changed.NoFailover && !node.NoFailover && CommitsWait && Plan.From is { } primary && primary != node.Name)
         {
             Step("synchronous", $"wait until {node.Name} is replaced as a synchronous standby", [primary],
-                ToSettle, UnwaitedAsync);
+                ToSettle, WaitUntilNotSynchronousAsync);
         }
     });
 

@@ -96,7 +96,7 @@ internal sealed class PoolerRoute : IClientRoute
         if (_back)
         {
             // By its run too: after a failover the same database has another address.
-            if (_standing is not ({ State: RedirectState.Active } or { LeadsAway: true })
+            if (_standing is not ({ State: RedirectState.Active } or { PointsOutsideCluster: true })
                 || (_standing.Target != _redirect.Target && (_standing.RunId, _standing.Database) != (_redirect.RunId, _redirect.Database)))
             {
                 throw new PgClusterException(

@@ -20,7 +20,7 @@ internal static class CrashRule
     public static bool ReleasesLeadership(
         ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus? last, IEnumerable<TimeSpan> restarts)
     {
-        return AnotherMayTakeOver(config, self)
+        return AnotherMayBePromoted(config, self)
             && (restarts.Count(ago => ago < RestartsWithin) >= MaxRestarts || config.Failover.PrimaryCrash switch
             {
                 CrashPolicy.Failover => true,
@@ -32,7 +32,7 @@ internal static class CrashRule
     /// <summary>
     /// True when another node could be promoted automatically. Only then must this node stop when it cannot renew its lease.
     /// </summary>
-    public static bool AnotherMayTakeOver(ClusterConfig config, NodeConfig self) =>
+    public static bool AnotherMayBePromoted(ClusterConfig config, NodeConfig self) =>
         config.Failover.Mode == FailoverMode.Automatic && config.Nodes.Any(n => n.Name != self.Name && !n.NoFailover);
 
     /// <summary>True when the standbys that streamed before the crash form a quorum.</summary>
@@ -49,5 +49,5 @@ internal static class CrashRule
     }
 
     /// <summary>How long a leader that released its lease waits for an election before it restarts in place: two rounds of votes.</summary>
-    public static TimeSpan ChanceForOthers(ClusterConfig config) => config.Failover.HealthCheckTimeout * 2;
+    public static TimeSpan ElectionGracePeriod(ClusterConfig config) => config.Failover.HealthCheckTimeout * 2;
 }

@@ -18,7 +18,7 @@ internal sealed record LeaderTiming(TimeSpan TimeToLive)
     public TimeSpan SafetyMargin => Longer(TimeToLive / 20, Minimum);
 
     /// <summary>Time allowed for a clean shutdown before the server is killed: a tenth of the lease, at least 300 ms.</summary>
-    public TimeSpan StopBudget => Longer(TimeToLive / 10, Minimum);
+    public TimeSpan CleanStopTimeout => Longer(TimeToLive / 10, Minimum);
 
     /// <summary>Time between two heartbeats of a leader.</summary>
     public TimeSpan HeartbeatInterval => TimeToLive / 6;
@@ -27,7 +27,7 @@ internal sealed record LeaderTiming(TimeSpan TimeToLive)
     public TimeSpan SuspectAfter => TimeToLive * 3 / 5;
 
     /// <summary>Time after which the leader begins a clean shutdown of its server.</summary>
-    public TimeSpan StopAfter => KillAfter - StopBudget;
+    public TimeSpan StopAfter => KillAfter - CleanStopTimeout;
 
     /// <summary>Time after which every process of the server is killed.</summary>
     public TimeSpan KillAfter => TimeToLive - SafetyMargin;

@@ -11,16 +11,16 @@ internal static class PgBouncerArguments
 
     /// <summary>True when the arguments run PgBouncer in the background (-d).</summary>
     /// <param name="arguments">The arguments, without the program name.</param>
-    public static bool AreOfDaemon(IReadOnlyList<string> arguments) =>
+    public static bool RunInBackground(IReadOnlyList<string> arguments) =>
         Read(arguments).Any(o => o.Flags.Contains('d', StringComparison.Ordinal));
 
     /// <summary>The same arguments for an online restart, with exactly one -R, placed first.</summary>
     /// <param name="arguments">The running process's arguments, without the program name.</param>
-    public static IReadOnlyList<string> ForSuccessor(IReadOnlyList<string> arguments) => ["-R", .. WithoutTakeover(arguments)];
+    public static IReadOnlyList<string> ForOnlineRestart(IReadOnlyList<string> arguments) => ["-R", .. WithoutOnlineRestart(arguments)];
 
     /// <summary>The same arguments for an ordinary start, without -R or --reboot.</summary>
     /// <param name="arguments">The running process's arguments, without the program name.</param>
-    public static IReadOnlyList<string> WithoutTakeover(IReadOnlyList<string> arguments) =>
+    public static IReadOnlyList<string> WithoutOnlineRestart(IReadOnlyList<string> arguments) =>
         [.. Read(arguments).SelectMany(o => o.WithoutReboot())];
 
     private static IEnumerable<Option> Read(IReadOnlyList<string> arguments)

@@ -15,7 +15,7 @@ internal static class PoolerRestartRule
         ["IntervalStyle", "client_encoding", "DateStyle", "TimeZone", "standard_conforming_strings", "application_name"];
 
     /// <summary>True when the running and the installed version both support online restart. An unknown version is assumed to.</summary>
-    public static bool HasTakeover(params IEnumerable<string> versions) =>
+    public static bool SupportsOnlineRestart(params IEnumerable<string> versions) =>
         !versions.Any(version => PoolerSetup.IsAtLeast(version, 1, FirstMinorWithoutOnlineRestart));
 
     /// <summary>The reason why a rolling restart is impossible; null when it is possible.</summary>

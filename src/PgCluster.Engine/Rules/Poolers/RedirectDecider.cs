@@ -16,7 +16,7 @@ internal static class RedirectDecider
     public static RedirectAction Decide(Redirect redirect, SourcePointer? pointer, TimeSpan unattended, TimeSpan patience)
     {
         // When the source is on another server, the state that was read here is not the source's.
-        if (redirect.State != RedirectState.Pending || redirect.LeadsAway)
+        if (redirect.State != RedirectState.Pending || redirect.PointsOutsideCluster)
         {
             return RedirectAction.None;
         }

@@ -52,7 +52,7 @@ internal static class SynchronousPolicyRule
 
         var preference = NodePreference.Spreading(primaryDomain);
         var eligible = others.Where(n => n.MayLead && !n.IsSuspended).OrderBy(n => n.Merits, preference).ToArray();
-        var usable = eligible.Where(n => present.Names(n.Name) ? !n.IsLost : n.WellFor >= Settled).ToArray();
+        var usable = eligible.Where(n => present.Names(n.Name) ? !n.IsLost : n.HealthyFor >= Settled).ToArray();
         var substitutes = usable.Where(n => !n.IsVoter).OrderBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.Merits, preference)
             .Take(Math.Max(0, places - usable.Count(n => n.IsVoter))).ToArray();
         var available = usable.Where(n => n.IsVoter || substitutes.Contains(n)).ToArray();
@@ -60,7 +60,7 @@ internal static class SynchronousPolicyRule
         {
             // Commits are blocked, so any standby that can unblock them is listed at once. The remaining places stay with their holders.
             available = [.. available, .. eligible.Except(available)
-                .OrderBy(n => n.WellFor is null ? 1 : 0).ThenBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.IsVoter ? 0 : 1)
+                .OrderBy(n => n.HealthyFor is null ? 1 : 0).ThenBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.IsVoter ? 0 : 1)
                 .ThenBy(n => n.Merits, preference)
                 .Take(config.Standbys - available.Length)];
         }
@@ -71,7 +71,7 @@ internal static class SynchronousPolicyRule
             available =
                 [
                     .. available,
-                    .. eligible.Except(available).Where(n => n.WellFor is not null)
+                    .. eligible.Except(available).Where(n => n.HealthyFor is not null)
                         .Take(Math.Min(leaving, config.Standbys - available.Length))
                 ];
         }
@@ -141,19 +141,19 @@ internal static class SynchronousPolicyRule
         var isOneOfThem = new[] { present, wanted }.Any(l => l.Count == both.Count && l.Standbys.Count == all.Length);
 
         // The union is skipped when commits would wait for an absent standby.
-        var available = others.Count(n => n.GoneFor is null && both.Names(n.Name));
+        var available = others.Count(n => n.AbsentFor is null && both.Names(n.Name));
         return isOneOfThem || available < both.Count ? wanted : both;
     }
 
     /// <summary>True when the earlier lists can be dropped soon. Until then, another change could leave no standby electable.</summary>
     private static bool IsSettling(SynchronousSituation situation, SynchronousList present, SynchronousPolicyRecord enforced) =>
         present.Count > 0 && situation.Recorded is { Previous: not null } recorded && recorded.IsSameAs(enforced)
-        && situation.Others.Count(n => n.GoneFor is null && present.Names(n.Name)) >= present.Count;
+        && situation.Others.Count(n => n.AbsentFor is null && present.Names(n.Name)) >= present.Count;
 
     /// <summary>True when the standbys of the enforced list have every commit of the earlier lists.</summary>
     private static bool StandbysHaveCaughtUp(SynchronousSituation situation, SynchronousList present)
     {
-        if (situation.AloneSince is not { } since)
+        if (situation.SolePolicySince is not { } since)
         {
             return false;
         }
@@ -171,7 +171,7 @@ internal static class SynchronousPolicyRule
     {
         var lost = situation.Others.Where(n => present.Names(n.Name) && (n.IsLost || n.IsSuspended)).Select(n => n.IsSuspended
             ? $"{n.Name} is out of service"
-            : string.Create(CultureInfo.InvariantCulture, $"{n.Name} has been unavailable for {n.GoneFor!.Value.TotalSeconds:0.#} s"))
+            : string.Create(CultureInfo.InvariantCulture, $"{n.Name} has been unavailable for {n.AbsentFor!.Value.TotalSeconds:0.#} s"))
             .ToArray();
         string[] demoted =
         [
@@ -201,7 +201,7 @@ internal static class SynchronousPolicyRule
 /// <param name="PrimaryDomain">The leader's failure domain; empty when unknown.</param>
 /// <param name="Server">The latest probe of the leader's server.</param>
 /// <param name="Recorded">The policy recorded in etcd; null when there is none.</param>
-/// <param name="AloneSince">
+/// <param name="SolePolicySince">
 /// The WAL position from which every commit was acknowledged under the current list; null until that is certain.
 /// </param>
 /// <param name="IsWritten">
@@ -210,7 +210,7 @@ internal static class SynchronousPolicyRule
 /// <param name="Others">The other nodes.</param>
 internal sealed record SynchronousSituation(
     SynchronousConfig Config, string Primary, string PrimaryDomain, PostgresStatus Server, SynchronousPolicyRecord? Recorded,
-    Lsn? AloneSince,
+    Lsn? SolePolicySince,
     bool IsWritten, IReadOnlyList<SynchronousStandby> Others)
 {
     /// <summary>The requested number of standbys with role Voter.</summary>
@@ -222,11 +222,11 @@ internal sealed record SynchronousSituation(
 /// <param name="FailureDomain">Rack, zone or site; empty when unknown.</param>
 /// <param name="Weight">The operator's preference among equal nodes.</param>
 /// <param name="MayLead">False with no_failover: a commit that only this node has could not be saved by promoting it.</param>
-/// <param name="WellFor">How long it has been healthy and streaming within the lag limit; null when it is not.</param>
-/// <param name="GoneFor">How long it has been disconnected, stalled or unhealthy; null when it is available.</param>
+/// <param name="HealthyFor">How long it has been healthy and streaming within the lag limit; null when it is not.</param>
+/// <param name="AbsentFor">How long it has been disconnected, stalled or unhealthy; null when it is available.</param>
 /// <param name="Absence">How long it may be absent before it is removed from the list.</param>
 internal sealed record SynchronousStandby(
-    string Name, string FailureDomain, int Weight, bool MayLead, TimeSpan? WellFor, TimeSpan? GoneFor, TimeSpan Absence)
+    string Name, string FailureDomain, int Weight, bool MayLead, TimeSpan? HealthyFor, TimeSpan? AbsentFor, TimeSpan Absence)
 {
     /// <summary>True when the node is out of service. It is not listed now, but may be promoted later.</summary>
     public bool IsSuspended { get; init; }
@@ -235,7 +235,7 @@ internal sealed record SynchronousStandby(
     public bool IsVoter { get; init; } = true;
 
     /// <summary>True when the node has been absent for long enough to be removed from the list.</summary>
-    public bool IsLost => GoneFor is { } gone && gone >= Absence;
+    public bool IsLost => AbsentFor is { } gone && gone >= Absence;
 
     /// <summary>The node's ranking criteria.</summary>
     public RankingKey Merits => new(Name, FailureDomain, Weight);

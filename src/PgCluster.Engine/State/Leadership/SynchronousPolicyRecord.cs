@@ -53,10 +53,10 @@ internal sealed partial record SynchronousPolicyRecord(
 
     /// <summary>True when both have the same primary, timeline, count and standbys. Earlier policies are ignored.</summary>
     public bool IsSameAs(SynchronousPolicyRecord? other) =>
-        other is not null && Timeline == other.Timeline && AsksTheSameAs(other);
+        other is not null && Timeline == other.Timeline && RequiresTheSameAs(other);
 
     /// <summary>Like <see cref="IsSameAs"/>, but ignores the timeline.</summary>
-    public bool AsksTheSameAs(SynchronousPolicyRecord other) =>
+    public bool RequiresTheSameAs(SynchronousPolicyRecord other) =>
         (Primary, Count) == (other.Primary, other.Count) && Standbys.SequenceEqual(other.Standbys, StringComparer.Ordinal);
 
     /// <summary>
@@ -66,7 +66,7 @@ internal sealed partial record SynchronousPolicyRecord(
     public SynchronousPolicyRecord Before(SynchronousPolicyRecord? recorded)
     {
         List<SynchronousPolicyRecord> kept = [this];
-        kept.AddRange((recorded?.InForce ?? []).Where(older => !kept.Exists(newer => newer.AsksTheSameAs(older))));
+        kept.AddRange((recorded?.InForce ?? []).Where(older => !kept.Exists(newer => newer.RequiresTheSameAs(older))));
         return kept.AsEnumerable().Reverse()
             .Aggregate((SynchronousPolicyRecord?)null, (previous, policy) => policy with { Previous = previous })!;
     }

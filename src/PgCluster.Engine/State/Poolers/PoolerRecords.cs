@@ -49,10 +49,10 @@ internal sealed record PoolerCounts(int ClientsActive, int ClientsWaiting, int S
 /// </summary>
 /// <param name="Databases">SHOW DATABASES.</param>
 /// <param name="Counts">SHOW POOLS and SHOW CONFIG.</param>
-internal sealed record PoolerSight(IReadOnlyList<PoolerDatabase> Databases, PoolerCounts Counts)
+internal sealed record PoolerConsoleState(IReadOnlyList<PoolerDatabase> Databases, PoolerCounts Counts)
 {
     /// <summary>The state of a PgBouncer that is shutting down and reports nothing else.</summary>
-    public static readonly PoolerSight Ending = new([], new PoolerCounts(0, 0, 0, "", "")) { IsEnding = true };
+    public static readonly PoolerConsoleState Ending = new([], new PoolerCounts(0, 0, 0, "", "")) { IsEnding = true };
 
     /// <summary>
     /// True after a PAUSE of all databases, which SHOW DATABASES does not show. PgBouncer before 1.19 does not report it.

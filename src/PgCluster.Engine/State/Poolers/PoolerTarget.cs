@@ -11,7 +11,7 @@ internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = n
     public override string ToString() => Address.ToHostAndPort() + (Database is null ? "" : "/" + Database);
 
     /// <summary>The pooler's databases that do not point to this target, joined by commas; empty when all do.</summary>
-    public string StraysAmong(IReadOnlyList<PoolerDatabase> databases) => string.Join(
+    public string DescribeMismatches(IReadOnlyList<PoolerDatabase> databases) => string.Join(
         ", ",
         databases
             .Where(database => !database.IsConsole

@@ -39,7 +39,7 @@ internal sealed record Redirect(Guid RunId, RedirectState State, string Host, in
     internal Redirect? InForce => State == RedirectState.Active ? this : Before;
 
     /// <summary>True when the poolers point to a server outside this cluster.</summary>
-    internal bool LeadsAway => InForce is { InCluster: false };
+    internal bool PointsOutsideCluster => InForce is { InCluster: false };
 
     /// <summary>The poolers' target while this redirect applies.</summary>
     internal PoolerTarget Target => new(new PrimaryAddress(Host, Port), Database, Database == SourceDatabase ? null : SourceDatabase);

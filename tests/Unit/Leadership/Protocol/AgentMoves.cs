@@ -36,9 +36,9 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
                 }
 
                 if (n is { Role: NodeRole.Primary, Server: not NodeState.Running } && LeaderOf(s, n) is null
-                    && IsWorthALook(s, n, Move.OthersHadTheirChance))
+                    && IsWorthALook(s, n, Move.ElectionIsOverdue))
                 {
-                    yield return new Move(MoveKind.Look, i, Move.OthersHadTheirChance);
+                    yield return new Move(MoveKind.Look, i, Move.ElectionIsOverdue);
                 }
 
                 if (setup.Mode != SynchronousMode.Manual && n.IsWritable && s.Nodes.Any(m => m != n && !Servers.IsStreamingFrom(s, m, n))
@@ -69,7 +69,7 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
     {
         var ballot = s.Store.Read();
         var now = new NodeSituation(n.Name, server) { Leader = ballot.Leader, LastLeader = ballot.Last, Decision = ballot.Operation };
-        if ((ballot.Leader is { } leader && leader.Node != n.Name) || (setup.Rules.LeadLooksAgain && now.AnotherOutranks))
+        if ((ballot.Leader is { } leader && leader.Node != n.Name) || (setup.Rules.LeadLooksAgain && now.IsSuperseded))
         {
             return;
         }
@@ -100,14 +100,14 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
             Starting = n.Starting,
             StoppedByAgent = n.StoppedByAgent,
             Unfit = n.Unwell ? "it is not healthy" : null,
-            OthersHadTheirChance = (look & Move.OthersHadTheirChance) != 0,
+            ElectionIsOverdue = (look & Move.ElectionIsOverdue) != 0,
             Stranded = leader >= 0 && n.Upstream == leader && !Servers.IsPrefix(n, s.Nodes[leader]),
             Suspended = store.Suspended,
         };
     }
 
     private bool Enforced(ProtocolState s, ProtocolNode n) =>
-        CrashRule.AnotherMayTakeOver(config, config.Nodes[n.Index]) && !s.Store.Suspended;
+        CrashRule.AnotherMayBePromoted(config, config.Nodes[n.Index]) && !s.Store.Suspended;
 
     /// <summary>A look that would change nothing is left out.</summary>
     private bool IsWorthALook(ProtocolState s, ProtocolNode n, int look)
@@ -180,10 +180,10 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
             case NodeAction.ReleaseLeadership:
                 Lease.Release(s, n);
                 break;
-            case NodeAction.FinishTakeover when seat.IsHeld(s, n):
+            case NodeAction.FinishPromotion when seat.IsHeld(s, n):
                 n.Doing = AgentActivity.Taken;
                 break;
-            case NodeAction.FinishTakeover:
+            case NodeAction.FinishPromotion:
                 Lead(s, n, n.Purpose, server with { Timeline = server.Timeline + 1 });
                 break;
             case NodeAction.Elect when store is { Suspended: false, Last: not null } && store.Read().IsOver(s.Now, setup.KillAfter):
@@ -233,7 +233,7 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
             return;
         }
 
-        var promotes = n.Purpose is NodeAction.FinishTakeover or NodeAction.Elect;
+        var promotes = n.Purpose is NodeAction.FinishPromotion or NodeAction.Elect;
         if (!seat.IsHeld(s, n) || (promotes && !n.IsRunningStandby))
         {
             (n.SteppingDown, n.LostTerm) = (1, n.Term);
@@ -250,7 +250,7 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
     private void StartUnderWay(ProtocolState s, ProtocolNode n)
     {
         n.Doing = AgentActivity.Nothing;
-        if (n.Purpose is NodeAction.FinishTakeover or NodeAction.Elect)
+        if (n.Purpose is NodeAction.FinishPromotion or NodeAction.Elect)
         {
             if (!n.IsRunningStandby)
             {

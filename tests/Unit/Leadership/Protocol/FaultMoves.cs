@@ -75,7 +75,7 @@ internal sealed class FaultMoves(ProtocolSetup setup) : IProtocolMoves
         Lease.Leave(n);
         (n.Take, n.Doing, n.Ballot, n.Votes, n.SteppingDown, n.ActingOn) = (null, AgentActivity.Nothing, null, [], 0, null);
         (n.StoppedFor, n.StoppedByAgent, n.StreamingSeen, n.Enforced) = (null, false, -1, true);
-        (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince, n.Written, n.ToEnforce) = (null, 0, false, null, null, null);
+        (n.SeenNames, n.SeenTimeline, n.IsAlone, n.SolePolicySince, n.Written, n.ToEnforce) = (null, 0, false, null, null, null);
     }
 
     private static void StartAgent(ProtocolNode n)

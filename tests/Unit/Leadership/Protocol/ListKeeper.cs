@@ -22,8 +22,8 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
         return mayHold || !step.IsNothing || s.Store.Last is not { } last || last.Lsn != server.Lsn || last.Unguarded == n.Enforced
             || n.StreamingSeen != Streaming(server)
             || (s.Store.Policy?.Previous is not null
-                && (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince) != (own.SeenNames, own.SeenTimeline, own.IsAlone,
-                    own.AloneSince));
+                && (n.SeenNames, n.SeenTimeline, n.IsAlone, n.SolePolicySince) != (own.SeenNames, own.SeenTimeline, own.IsAlone,
+                    own.SolePolicySince));
     }
 
     /// <summary>
@@ -103,19 +103,19 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
     {
         if (n.SeenNames != server.SynchronousStandbyNames || n.SeenTimeline != server.Timeline)
         {
-            (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince) =
+            (n.SeenNames, n.SeenTimeline, n.IsAlone, n.SolePolicySince) =
                 (server.SynchronousStandbyNames, server.Timeline, false, setup.Rules.WaitsUntilAlone ? null : server.Lsn);
         }
-        else if (n.AloneSince is null)
+        else if (n.SolePolicySince is null)
         {
             // The time that the keeper waits for is enough for every WAL sender to have read the list.
             var isAlone = n.NamesBefore is null;
-            n.AloneSince = n.IsAlone || (isAlone && !setup.Rules.AsksOnceAlone) ? server.Lsn : null;
+            n.SolePolicySince = n.IsAlone || (isAlone && !setup.Rules.AsksOnceAlone) ? server.Lsn : null;
             n.IsAlone = isAlone;
         }
 
         return SynchronousPolicyRule.Next(new SynchronousSituation(
-            config.Synchronous, n.Name, "", server, s.Store.Policy, n.AloneSince, n.Written == server.SynchronousStandbyNames,
+            config.Synchronous, n.Name, "", server, s.Store.Policy, n.SolePolicySince, n.Written == server.SynchronousStandbyNames,
             [.. s.Nodes.Where(m => m != n).Select(m => Judge(m, server, look))]));
     }
 

@@ -4,7 +4,7 @@ namespace PgCluster.Tests.Unit.Leadership.Protocol;
 internal readonly record struct Move(MoveKind Kind, int Node = 0, int Other = 0)
 {
     /// <summary>A look that finds that nobody has led for so long that others had their chance.</summary>
-    public const int OthersHadTheirChance = 1;
+    public const int ElectionIsOverdue = 1;
 
     /// <summary>A look that finds the standbys that are away to have been away for long.</summary>
     public const int AwayForLong = 2;
@@ -27,7 +27,7 @@ internal readonly record struct Move(MoveKind Kind, int Node = 0, int Other = 0)
         MoveKind.Stream or MoveKind.PlanBegins or MoveKind.CutPeers or MoveKind.HealPeers or MoveKind.FollowAnyone =>
             $"{ProtocolModel.Name(Node)} and {ProtocolModel.Name(Other)}: {Kind}",
         MoveKind.Look =>
-            $"{ProtocolModel.Name(Node)}: looks{((Other & OthersHadTheirChance) != 0 ? ", others had their chance" : "")}"
+            $"{ProtocolModel.Name(Node)}: looks{((Other & ElectionIsOverdue) != 0 ? ", others had their chance" : "")}"
                 + $"{((Other & AwayForLong) != 0 ? ", who is away has been for long" : "")}",
         MoveKind.Suspend or MoveKind.Resume or MoveKind.PlanDies or MoveKind.LeasesAnew => Kind.ToString(),
         _ => $"{ProtocolModel.Name(Node)}: {Kind}",

@@ -116,7 +116,7 @@ internal sealed class PlanMoves(ProtocolSetup setup, Lease seat, AgentMoves agen
         var decided = ballot.Operation! with { State = DecisionState.Promoted, Timeline = n.Timeline + 1 };
         Invariants.HasAll(n, s.Acknowledged + s.Told, "is promoted by a plan");
         seat.BeginTake(
-            s, n, NodeAction.FinishTakeover, ballot, decided.Timeline, decided,
+            s, n, NodeAction.FinishPromotion, ballot, decided.Timeline, decided,
             keeper.Prepare(n, ballot, decided.Timeline, node => !s.Nodes[ProtocolModel.Index(node)].Unwell),
             underLock: s.Store.Lock);
     }

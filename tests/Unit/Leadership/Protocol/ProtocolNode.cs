@@ -65,7 +65,7 @@ internal sealed class ProtocolNode
 
     public bool IsAlone { get; set; }
 
-    public Lsn? AloneSince { get; set; }
+    public Lsn? SolePolicySince { get; set; }
 
     public string? Written { get; set; }
 

@@ -31,7 +31,7 @@ public sealed class SealTests(ITestOutputHelper output)
                 Commits = 2,
                 Kinds = ProtocolFaults.FreezeAgent | ProtocolFaults.CrashServer
             },
-            new(MoveKind.CrashServer, a), new(MoveKind.Look, a), new(MoveKind.Serve, a), new(MoveKind.Look, a, Move.OthersHadTheirChance),
+            new(MoveKind.CrashServer, a), new(MoveKind.Look, a), new(MoveKind.Serve, a), new(MoveKind.Look, a, Move.ElectionIsOverdue),
             new(MoveKind.TakeArrives, a),
             new(MoveKind.TakeHeard, a), new(MoveKind.Serve, a), new(MoveKind.Freeze, a), new(MoveKind.Time, 0, 30),
             new(MoveKind.LeaseEnds, 0, 3), new(MoveKind.Look, b),

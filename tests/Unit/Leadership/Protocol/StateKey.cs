@@ -31,7 +31,7 @@ internal static class StateKey
         foreach (var n in s.Nodes)
         {
             Add($"""|{n.Agent}{n.GuardFrozen}{n.GuardDead}{n.ServerFrozen}{n.Cut}{n.Unwell}{n.Server}{n.Role}{n.Timeline},{n.ForkAt},{n.Log},{n.Upstream},{n.Names},{n.NamesBefore},{n.Late}""");
-            Add($""",{n.Starting}{n.StoppedByAgent}{n.StoppedFor}{n.StreamingSeen},{n.SeenNames},{n.SeenTimeline},{n.IsAlone}{n.AloneSince},{n.Written},{n.ToEnforce}""");
+            Add($""",{n.Starting}{n.StoppedByAgent}{n.StoppedFor}{n.StreamingSeen},{n.SeenNames},{n.SeenTimeline},{n.IsAlone}{n.SolePolicySince},{n.Written},{n.ToEnforce}""");
             Add($",{(n.GuardAt == 0 ? "-" : n.GuardAt - s.Now)},{Rank(n.Serving)}{n.Enforced}{n.Guarded}");
             if (n.Lease != 0)
             {

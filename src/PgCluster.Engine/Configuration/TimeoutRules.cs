@@ -3,7 +3,7 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>
 /// Which timeouts must be shorter than which, each with the consequence of breaking the rule.
 /// </summary>
-internal static class BudgetRules
+internal static class TimeoutRules
 {
     static readonly Budget ConnectTimeout = new("postgres.connect_timeout", config => config.Postgres.ConnectTimeout);
     static readonly Budget HealthCheckTimeout = new("failover.health_check_timeout", config => config.Failover.HealthCheckTimeout);

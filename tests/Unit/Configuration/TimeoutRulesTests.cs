@@ -2,12 +2,12 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Unit.Configuration;
 
-public sealed class BudgetRulesTests
+public sealed class TimeoutRulesTests
 {
     static readonly ClusterConfig Standard = new() { Name = "demo" };
 
     [Fact]
-    public void The_defaults_nest() => Assert.Empty(BudgetRules.Check(Standard));
+    public void The_defaults_nest() => Assert.Empty(TimeoutRules.Check(Standard));
 
     /// <summary>For each rule the last value that holds and the first that does not.</summary>
     public static TheoryData<string, double, double, string[]> Edges => new()
@@ -51,9 +51,9 @@ public sealed class BudgetRulesTests
     [MemberData(nameof(Edges))]
     public void Each_budget_fits_into_the_next(string path, double good, double bad, string[] messages)
     {
-        Assert.Empty(BudgetRules.Check(With(path, good)));
+        Assert.Empty(TimeoutRules.Check(With(path, good)));
 
-        var violations = BudgetRules.Check(With(path, bad));
+        var violations = TimeoutRules.Check(With(path, bad));
         Assert.Equal(messages.Length, violations.Count);
         Assert.All(messages.Zip(violations), pair =>
         {

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Agent;
 /// Starts this node's software watchdog in advance, so that a failover does not wait for a process to start. It runs in the background: a
 /// node without a watchdog must not become the leader, but must still do its other work, above all stop a primary that is not the leader.
 /// </summary>
-internal sealed class NodeGuard(ILeaderGuard guard, ILogger logger)
+internal sealed class WatchdogStarter(ISoftwareWatchdog guard, ILogger logger)
 {
     /// <summary>Why this node cannot become the leader; null if no obstacle is known.</summary>
     public string? Obstacle { get; private set; }

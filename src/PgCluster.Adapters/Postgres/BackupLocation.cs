@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="Location">The directory.</param>
 /// <param name="Link">Its name in the data directory; empty for the data directory itself.</param>
 /// <param name="Stays">True where the directory stays, and what is in it is replaced.</param>
-internal sealed record CopyPlace(string Location, string Link, bool Stays = true)
+internal sealed record BackupLocation(string Location, string Link, bool Stays = true)
 {
     internal const string Wal = "pg_wal";
     internal const string Tablespaces = "pg_tblspc";
@@ -30,10 +30,10 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
 
     internal bool IsTablespace => Link.StartsWith(Tablespaces, StringComparison.Ordinal);
 
-    internal static CopyPlace OfData(string dataDirectory)
+    internal static BackupLocation OfData(string dataDirectory)
     {
         var data = DataDirectoryProcesses.RealPath(dataDirectory);
-        var renamed = new CopyPlace(data, "", Stays: false);
+        var renamed = new BackupLocation(data, "", Stays: false);
         var inPlace = renamed with { Stays = true };
 
         // A base backup that was interrupted is found where it began, whatever has become of the parent's permissions.
@@ -46,18 +46,18 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
     /// <param name="tablespaces">
     /// Those of its upstream, which lie at the same paths here unless the node has them elsewhere; null for those that the node has.
     /// </param>
-    internal static List<CopyPlace> Find(string dataDirectory, IReadOnlyList<CopyPlace>? tablespaces = null)
+    internal static List<BackupLocation> Find(string dataDirectory, IReadOnlyList<BackupLocation>? tablespaces = null)
     {
         var data = OfData(dataDirectory);
         var (wal, links) = (Path.Combine(data.Location, Wal), Path.Combine(data.Location, Tablespaces));
-        var own = (Directory.Exists(links) ? Directory.GetFileSystemEntries(links) : []).Select(Follow).OfType<CopyPlace>().ToList();
-        List<CopyPlace> places = [data, .. tablespaces?.Select(theirs => own.Find(ours => ours.Link == theirs.Link) ?? theirs) ?? own];
-        return (data.Stays && MountPoints.Contains(wal) ? new CopyPlace(wal, Wal) : Follow(wal)) is { } elsewhere
+        var own = (Directory.Exists(links) ? Directory.GetFileSystemEntries(links) : []).Select(Follow).OfType<BackupLocation>().ToList();
+        List<BackupLocation> places = [data, .. tablespaces?.Select(theirs => own.Find(ours => ours.Link == theirs.Link) ?? theirs) ?? own];
+        return (data.Stays && MountPoints.Contains(wal) ? new BackupLocation(wal, Wal) : Follow(wal)) is { } elsewhere
             ? [.. places, elsewhere]
             : places;
 
-        CopyPlace? Follow(string link) => new FileInfo(link).LinkTarget is { } target
-            ? new CopyPlace(
+        BackupLocation? Follow(string link) => new FileInfo(link).LinkTarget is { } target
+            ? new BackupLocation(
                 Path.TrimEndingDirectorySeparator(Path.GetFullPath(target, Path.GetDirectoryName(link)!)),
                 Path.GetRelativePath(data.Location, link))
             : null;

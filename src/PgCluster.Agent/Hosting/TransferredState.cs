@@ -12,18 +12,18 @@ namespace PgCluster.Agent.Hosting;
 /// </summary>
 /// <param name="Pauses">What is held of each pooler that the process keeps, by its name.</param>
 /// <param name="Node">What the agent of a node remembers; null for a process that is none.</param>
-internal sealed record HandedState(IReadOnlyDictionary<string, KeptPause> Pauses, NodeMemory? Node)
+internal sealed record TransferredState(IReadOnlyDictionary<string, KeptPause> Pauses, NodeMemory? Node)
 {
     // Only what an older process could not go on from gets the next one: it skips what it does not know.
     private const int Version = 1;
 
     /// <summary>That of a process which knows nothing that anybody needs.</summary>
-    public static HandedState Empty { get; } = new(new Dictionary<string, KeptPause>(), null);
+    public static TransferredState Empty { get; } = new(new Dictionary<string, KeptPause>(), null);
 
-    public StateSnapshot ToSnapshot() => new(Version, JsonSerializer.SerializeToUtf8Bytes(this, DaemonJson.Default.HandedState));
+    public StateSnapshot ToSnapshot() => new(Version, JsonSerializer.SerializeToUtf8Bytes(this, DaemonJson.Default.TransferredState));
 
     /// <exception cref="HandoffRefusedException">It is not one that this process can go on from.</exception>
-    public static HandedState Read(StateSnapshot? snapshot, string? applicationVersion)
+    public static TransferredState Read(StateSnapshot? snapshot, string? applicationVersion)
     {
         if (snapshot is not { Version: <= Version })
         {
@@ -36,7 +36,7 @@ internal sealed record HandedState(IReadOnlyDictionary<string, KeptPause> Pauses
 
         try
         {
-            return JsonSerializer.Deserialize(snapshot.Content.Span, DaemonJson.Default.HandedState)
+            return JsonSerializer.Deserialize(snapshot.Content.Span, DaemonJson.Default.TransferredState)
                 ?? throw new JsonException("the state is null");
         }
         catch (JsonException e)
@@ -47,5 +47,5 @@ internal sealed record HandedState(IReadOnlyDictionary<string, KeptPause> Pauses
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
-[JsonSerializable(typeof(HandedState))]
+[JsonSerializable(typeof(TransferredState))]
 internal sealed partial class DaemonJson : JsonSerializerContext;

@@ -10,11 +10,11 @@ namespace PgCluster.Agent.Services;
 /// What a keeper does for its pooler besides answering: resumes what a killed predecessor left paused, and registers it in the store with
 /// its last pause.
 /// </summary>
-internal static class KeptPoolers
+internal static class ControlledPoolers
 {
     /// <summary>What another process needs to go on with the pauses of these.</summary>
     public static async Task<IReadOnlyDictionary<string, KeptPause>> GiveAwayAsync(
-        IEnumerable<KeptPooler> poolers, CancellationToken cancellationToken)
+        IEnumerable<ControlledPooler> poolers, CancellationToken cancellationToken)
     {
         var pauses = new Dictionary<string, KeptPause>(StringComparer.Ordinal);
         foreach (var pooler in poolers)
@@ -26,7 +26,7 @@ internal static class KeptPoolers
     }
 
     /// <summary>The other process did not come to it.</summary>
-    public static void TakeBack(IEnumerable<KeptPooler> poolers)
+    public static void TakeBack(IEnumerable<ControlledPooler> poolers)
     {
         foreach (var pooler in poolers)
         {
@@ -35,20 +35,20 @@ internal static class KeptPoolers
     }
 
     /// <summary>Goes on with the pauses that another process had of these.</summary>
-    public static void GoOnFrom(IEnumerable<KeptPooler> poolers, HandedState state)
+    public static void ContinueFrom(IEnumerable<ControlledPooler> poolers, TransferredState state)
     {
         foreach (var pooler in poolers)
         {
             if (state.Pauses.TryGetValue(pooler.Config.Name, out var pause))
             {
-                pooler.Keeper.GoOnWith(pause);
+                pooler.Keeper.RestoreFrom(pause);
             }
         }
     }
 
     /// <summary>Works until one of the tokens ends it; see <see cref="LeasedKey.RunAsync"/>.</summary>
     public static Task ServeAsync(
-        KeptPooler pooler, ClusterConfig config, IClusterStore store, TimeProvider time, ILoggerFactory logs, CancellationToken stop,
+        ControlledPooler pooler, ClusterConfig config, IClusterStore store, TimeProvider time, ILoggerFactory logs, CancellationToken stop,
         CancellationToken followed)
     {
         var registration = new PoolerInfo

@@ -6,7 +6,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>Hands the role of a node over before its agent stops. The next agent of the node puts it back into service.</summary>
-internal sealed partial class StopHandover
+internal sealed partial class DrainOnStop
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan ShortestTry = TimeSpan.FromSeconds(2);
@@ -19,7 +19,7 @@ internal sealed partial class StopHandover
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
 
-    public StopHandover(string node, ClusterScope cluster, ILogger<StopHandover> logger)
+    public DrainOnStop(string node, ClusterScope cluster, ILogger<DrainOnStop> logger)
     {
         (_node, _actor, _config, _store, _time, _logger) = (node, $"agent of {node}", cluster.Config, cluster.Store, cluster.Time, logger);
         _cluster = cluster;

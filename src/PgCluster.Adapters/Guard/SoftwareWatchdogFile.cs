@@ -9,7 +9,7 @@ namespace PgCluster.Adapters.Guard;
 /// The memory-mapped page that an agent shares with its software watchdog. The file is allocated in full when it is created, so a full disk
 /// cannot prevent the agent from writing a deadline.
 /// </summary>
-internal sealed class GuardFile : IDisposable
+internal sealed class SoftwareWatchdogFile : IDisposable
 {
     private const int Size = 4096;
     private const int DeadlineAt = 0;
@@ -24,7 +24,7 @@ internal sealed class GuardFile : IDisposable
     private readonly MemoryMappedFile _file;
     private readonly MemoryMappedViewAccessor _view;
 
-    private GuardFile(MemoryMappedFile file)
+    private SoftwareWatchdogFile(MemoryMappedFile file)
     {
         _file = file;
         _view = file.CreateViewAccessor(0, Size);
@@ -103,7 +103,7 @@ internal sealed class GuardFile : IDisposable
     /// Opens the file next to the data directory if a running software watchdog reads it; otherwise returns null. Version 0.1.0 and agents
     /// without a runtime directory use only that file.
     /// </summary>
-    internal static GuardFile? OpenLegacyIfInUse(string dataDirectory)
+    internal static SoftwareWatchdogFile? OpenLegacyIfInUse(string dataDirectory)
     {
         try
         {
@@ -125,7 +125,7 @@ internal sealed class GuardFile : IDisposable
 
     /// <summary>Opens the file, and creates it if it is missing.</summary>
     /// <exception cref="IOException">The file cannot be read or created.</exception>
-    internal static GuardFile Open(string path)
+    internal static SoftwareWatchdogFile Open(string path)
     {
         // The directory may belong to another user, who could use a symbolic link to redirect root's writes.
         if (new FileInfo(path).LinkTarget is not null)
@@ -157,7 +157,7 @@ internal sealed class GuardFile : IDisposable
             stream.Flush(flushToDisk: true);
         }
 
-        return new GuardFile(MemoryMappedFile.CreateFromFile(
+        return new SoftwareWatchdogFile(MemoryMappedFile.CreateFromFile(
             stream, null, Size, MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true));
     }
 

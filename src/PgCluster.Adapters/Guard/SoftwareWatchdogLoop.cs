@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.Guard;
 /// The software watchdog: kills all processes of a data directory when the agent fails to extend its deadline. It does not depend on the
 /// agent, so it also works when the agent is frozen or dead, or the network is down.
 /// </summary>
-internal static class GuardLoop
+internal static class SoftwareWatchdogLoop
 {
     /// <summary>The environment variable in which the agent passes the path of the shared file. Version 0.1.0 does not set it.</summary>
     public const string FileVariable = "PGCLUSTER_GUARD_FILE";
@@ -28,7 +28,7 @@ internal static class GuardLoop
     public static async Task RunAsync(string dataDirectory, TextWriter log, TimeProvider time)
     {
         var path = Environment.GetEnvironmentVariable(FileVariable);
-        using var file = GuardFile.Open(path ?? GuardFile.PathOf(dataDirectory));
+        using var file = SoftwareWatchdogFile.Open(path ?? SoftwareWatchdogFile.PathOf(dataDirectory));
         var self = ProcessIdentity.Find(Environment.ProcessId)!.Value;
         if (file.Guard is { IsRunning: true } other && other != self)
         {
@@ -73,7 +73,7 @@ internal static class GuardLoop
     /// <summary>True when another software watchdog is armed in the file next to the data directory, as after a downgrade.</summary>
     private static bool IsReplaced(string dataDirectory, ProcessIdentity self)
     {
-        using var legacy = GuardFile.OpenLegacyIfInUse(dataDirectory);
+        using var legacy = SoftwareWatchdogFile.OpenLegacyIfInUse(dataDirectory);
         return legacy is not null && legacy.Guard != self && legacy.Deadline > BootClock.NowNanoseconds;
     }
 

@@ -10,7 +10,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Agent.Services;
 
 /// <summary>A pooler this process keeps: its console, its pauses, and a look at it.</summary>
-internal sealed class KeptPooler : IAsyncDisposable
+internal sealed class ControlledPooler : IAsyncDisposable
 {
     // What a server that is there still has to say arrives within it.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
@@ -23,14 +23,14 @@ internal sealed class KeptPooler : IAsyncDisposable
     private readonly PoolerProbe _probe;
     private readonly TimeProvider _time;
 
-    public KeptPooler(ClusterConfig config, PoolerConfig pooler, TimeProvider time, ILoggerFactory logs)
+    public ControlledPooler(ClusterConfig config, PoolerConfig pooler, TimeProvider time, ILoggerFactory logs)
     {
         Config = pooler;
         _time = time;
         _console = OpenConsole(pooler, time);
         _restart = new PgBouncerRestart(
             config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
-        _logger = logs.CreateLogger<KeptPooler>();
+        _logger = logs.CreateLogger<ControlledPooler>();
         Keeper = new PauseLeases(pooler.Name, _console, time, logs.CreateLogger<PauseLeases>());
         var identity = new PoolerIdentity(
             config.Name, pooler.Name, pooler.Host, pooler.Port, pooler.Node.Length > 0 ? pooler.Node : null, pooler.Keeper.ToString());
@@ -57,7 +57,7 @@ internal sealed class KeptPooler : IAsyncDisposable
         if (Keeper.Status.State == PoolerState.Active)
         {
             using var limit = new TimeLimit(LoginsEnd, _time, cancellationToken);
-            await _console.UntilNoLoginAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _console.WaitForServerLoginsAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
@@ -69,7 +69,7 @@ internal sealed class KeptPooler : IAsyncDisposable
         while (true)
         {
             var databases = await _console.ShowDatabasesAsync(cancellationToken);
-            if (target.StraysAmong(databases).Length == 0)
+            if (target.DescribeMismatches(databases).Length == 0)
             {
                 return _time.GetElapsedTime(began);
             }
@@ -124,7 +124,7 @@ internal sealed class KeptPooler : IAsyncDisposable
             return await _restart.WaitAsync(rolling with { Done = LogAsync(rolling.Done) }, ClientsLeave, mayDrop, cancellationToken);
         }
 
-        await _restart.WaitUntilCalmAsync(mayDrop, cancellationToken);
+        await _restart.WaitUntilNoClientWaitsAsync(mayDrop, cancellationToken);
         return await LogAsync(Keeper.WhileServingAsync(() => _restart.RunAsync(mayDrop), cancellationToken));
     }
 
@@ -133,14 +133,14 @@ internal sealed class KeptPooler : IAsyncDisposable
         try
         {
             var done = await restart;
-            KeptPoolerLog.Restarted(
+            ControlledPoolerLog.Restarted(
                 _logger, Config.Name, done.OldPid, done.OldVersion, done.NewPid, done.NewVersion, done.ClientsKept, done.Clients,
                 done.ElapsedMs);
             return done;
         }
         catch (PgClusterException e) when (e.Reason is Reason.RolledBack or Reason.NeedsOperator or Reason.MissingProgram)
         {
-            KeptPoolerLog.NotRestarted(_logger, Config.Name, e.Message);
+            ControlledPoolerLog.NotRestarted(_logger, Config.Name, e.Message);
             throw;
         }
     }
@@ -156,7 +156,7 @@ internal sealed class KeptPooler : IAsyncDisposable
 }
 
 /// <summary>Log messages of restarts of poolers (2030). Ids are stable.</summary>
-internal static partial class KeptPoolerLog
+internal static partial class ControlledPoolerLog
 {
     [LoggerMessage(
         2030, LogLevel.Information,

@@ -6,7 +6,7 @@ namespace PgCluster.Adapters.Process;
 /// Lets this thread of root's use files with another user's rights until it is disposed: wherever that user's links lead, the kernel allows
 /// what it would allow that user. A ref struct, so that no await can take the work to another thread.
 /// </summary>
-internal readonly ref partial struct FileRights
+internal readonly ref partial struct FileSystemIdentity
 {
     // Changes nothing, and is answered with the id in force.
     private const uint Ask = uint.MaxValue;
@@ -14,7 +14,7 @@ internal readonly ref partial struct FileRights
     private readonly uint[]? _groups;
     private readonly uint _group;
 
-    private FileRights(OsAccount user)
+    private FileSystemIdentity(OsAccount user)
     {
         _groups = new uint[GetGroups(0, [])];
         _ = GetGroups(_groups.Length, _groups);
@@ -29,14 +29,14 @@ internal readonly ref partial struct FileRights
     }
 
     /// <summary>Those of a user; nothing changes for null, or for a thread that is not root's.</summary>
-    internal static FileRights Of(OsAccount? user) =>
-        user is not null && OsAccount.IsRoot && SetUser(Ask) == 0 ? new FileRights(user) : default;
+    internal static FileSystemIdentity Of(OsAccount? user) =>
+        user is not null && OsAccount.IsRoot && SetUser(Ask) == 0 ? new FileSystemIdentity(user) : default;
 
     /// <summary>
     /// The same for work at a path, unless every directory above it is root's: nobody has put a link there, and the user may not write
     /// there.
     /// </summary>
-    internal static FileRights At(string path, OsAccount? user) =>
+    internal static FileSystemIdentity At(string path, OsAccount? user) =>
         Of(user is not null && OsAccount.IsRoot && !IsAllRoots(Path.GetDirectoryName(Path.GetFullPath(path))) ? user : null);
 
     public void Dispose()

@@ -6,7 +6,7 @@ namespace PgCluster.Adapters.Postgres;
 /// The renames that put a copy in place, all or none. The first takes pg_control away and the last brings the new one, so no server starts
 /// on a mix of both. They are written down before, so that the next agent can take back what one left half done.
 /// </summary>
-internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
+internal sealed class BackupSwap(BackupLocation data, OsAccount? owner)
 {
     internal bool IsCutShort => File.Exists(Journal) && !File.Exists(Path.Combine(data.Location, "global", "pg_control"));
 
@@ -36,7 +36,7 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
     {
         if (!OperatingSystem.IsWindows())
         {
-            using var rights = FileRights.Of(owner);
+            using var rights = FileSystemIdentity.Of(owner);
             File.SetUnixFileMode(data.Location, File.GetUnixFileMode(data.Copy));
         }
     }
@@ -65,7 +65,9 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
     {
         // The server's user can write the journal. Root's own rights are for the data directory alone, which may lie in a directory of
         // root's.
-        using var rights = IsDataDirectory(from) && IsDataDirectory(to) ? FileRights.At(data.Location, owner) : FileRights.Of(owner);
+        using var rights = IsDataDirectory(from) && IsDataDirectory(to)
+            ? FileSystemIdentity.At(data.Location, owner)
+            : FileSystemIdentity.Of(owner);
         Directory.Move(from, to);
         DurableFile.SyncParent(to);
         DurableFile.SyncParent(from);

@@ -4,13 +4,13 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Nodes;
 
-public sealed class NodeGuardTests
+public sealed class WatchdogStarterTests
 {
     private readonly FakeGuard _process = new(new FakeTimeProvider());
-    private readonly RecordingLogger<NodeGuard> _logger = new();
-    private readonly NodeGuard _guard;
+    private readonly RecordingLogger<WatchdogStarter> _logger = new();
+    private readonly WatchdogStarter _guard;
 
-    public NodeGuardTests() => _guard = new NodeGuard(_process, _logger);
+    public WatchdogStarterTests() => _guard = new WatchdogStarter(_process, _logger);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

@@ -6,7 +6,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Tests.Integration.Postgres;
 
 /// <summary>Copies of nodes whose files lie on several disks.</summary>
-public sealed class CopyPlaceTests : IAsyncDisposable
+public sealed class BackupLocationTests : IAsyncDisposable
 {
     private readonly StreamingLab _lab = new();
     private readonly Stack<string> _mounted = [];
@@ -75,9 +75,9 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         _mounted.Push(point);
         var lost = MakeDirectory(Path.Combine(point, "lost+found"));
         var own = StreamingLab.OwnFiles(Data);
-        var data = CopyPlace.OfData(Data);
+        var data = BackupLocation.OfData(Data);
         List<Rename> renames = [.. data.Out(MakeDirectory(data.Old))];
-        new CopySwap(data, PostgresLab.Account).Announce(renames);
+        new BackupSwap(data, PostgresLab.Account).Announce(renames);
         renames[..^2].ForEach(rename => Directory.Move(rename.From, rename.To));
         Assert.Equal(DataDirectoryState.Empty, (await _lab["pg02"].ProbeAsync(Token)).Data);
 
@@ -99,8 +99,9 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         for (var (done, all) = (0, 1); done <= all; done++)
         {
             var (data, wal) =
-                (new CopyPlace(MakeDirectory($"data{done}"), "", stays), new CopyPlace(MakeDirectory($"wal{done}"), CopyPlace.Wal));
-            (CopyPlace Place, string Name)[] files =
+                (new BackupLocation(MakeDirectory($"data{done}"), "", stays),
+                    new BackupLocation(MakeDirectory($"wal{done}"), BackupLocation.Wal));
+            (BackupLocation Place, string Name)[] files =
                 [(data, "global/pg_control"), (data, "base/1"), (data, "PG_VERSION"), (wal, "000000010000000000000001")];
             foreach (var (place, name) in files)
             {
@@ -115,7 +116,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
                 .. wal.Out(Directory.CreateDirectory(wal.Old).FullName), .. wal.In(), .. data.In()
             ];
             all = renames.Count;
-            var swap = new CopySwap(data, null);
+            var swap = new BackupSwap(data, null);
             swap.Announce(renames);
             renames[..done].ForEach(rename => Directory.Move(rename.From, rename.To));
             Assert.Equal(done > 0 && done < all, swap.IsCutShort);

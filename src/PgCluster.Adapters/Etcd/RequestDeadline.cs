@@ -3,7 +3,7 @@ using Grpc.Core;
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>The time one call of the store has, over all its tries on all members.</summary>
-internal sealed class RequestBudget(TimeSpan forTries, TimeSpan firstTry, int members, TimeProvider time, CancellationToken caller)
+internal sealed class RequestDeadline(TimeSpan forTries, TimeSpan firstTry, int members, TimeProvider time, CancellationToken caller)
 {
     private readonly long _start = time.GetTimestamp();
 

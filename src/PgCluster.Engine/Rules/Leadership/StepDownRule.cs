@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rules;
 
 /// <summary>Decides when a leader whose agent runs is unhealthy. It steps down only if a standby can be elected in its place.</summary>
-internal static class StepAsideRule
+internal static class StepDownRule
 {
     /// <summary>
     /// True when the health observers agree that a running primary is unhealthy. Their verdict covers health.failover_timeout, so it does

@@ -3,13 +3,13 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>The WAL of a server that does not run.</summary>
-internal sealed class OwnWal
+internal sealed class LocalWal
 {
     private readonly string _directory;
     private readonly ControlData _control;
     private readonly ulong _segmentBytes;
 
-    private OwnWal(string directory, ControlData control, TimelineHistory history)
+    private LocalWal(string directory, ControlData control, TimelineHistory history)
     {
         _directory = directory;
         _control = control;
@@ -23,7 +23,7 @@ internal sealed class OwnWal
     /// <summary>Where its last whole record ends; null when the latest checkpoint cannot be read.</summary>
     internal Lsn? End { get; private init; }
 
-    internal static OwnWal Read(string dataDirectory, ControlData control)
+    internal static LocalWal Read(string dataDirectory, ControlData control)
     {
         var directory = Path.Combine(dataDirectory, "pg_wal");
         var newest = Math.Max(control.Control.Timeline, control.MinRecoveryTimeline);
@@ -48,7 +48,7 @@ internal sealed class OwnWal
 
         // Segments of a timeline may be there, made in advance, with nothing of it in them yet.
         var last = Math.Max(history.TimelineBefore(end ?? control.Control.CheckpointLsn), control.Control.Timeline);
-        return new OwnWal(directory, control, last == newest ? history : ReadHistory(directory, last)) { End = end };
+        return new LocalWal(directory, control, last == newest ? history : ReadHistory(directory, last)) { End = end };
     }
 
     /// <summary>

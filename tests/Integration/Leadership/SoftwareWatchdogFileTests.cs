@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Leadership;
 
 /// <summary>The guard's file in the runtime directory, and beside the data directory, where earlier versions have it.</summary>
-public sealed class GuardFileTests : IAsyncLifetime
+public sealed class SoftwareWatchdogFileTests : IAsyncLifetime
 {
     private static readonly TimeSpan Now = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan Never = TimeSpan.FromHours(1);
@@ -28,7 +28,7 @@ public sealed class GuardFileTests : IAsyncLifetime
         (await _lab.OpenAsync(Runtime)).Arm(Now);
 
         await _lab.UntilDeadAsync();
-        Assert.False(File.Exists(GuardFile.PathOf(_lab.Data)));
+        Assert.False(File.Exists(SoftwareWatchdogFile.PathOf(_lab.Data)));
         await Poll.UntilAsync("no other program can start it as a primary", () => new DeposedMark(_lab.Data).IsSet);
     }
 

@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Ports;
 /// The software watchdog, which kills this node's server when the agent cannot stop it. It is a separate process, so it keeps running when
 /// the agent dies or freezes.
 /// </summary>
-internal interface ILeaderGuard
+internal interface ISoftwareWatchdog
 {
     /// <summary>True while a deadline is set, including one set by a previous agent.</summary>
     bool IsArmed { get; }

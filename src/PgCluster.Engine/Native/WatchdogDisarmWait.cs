@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Native;
 /// Waits until the leader of a cluster in maintenance mode has disarmed its watchdog. Until then, stopping the leader's agent would also
 /// kill PostgreSQL.
 /// </summary>
-internal static class GuardWait
+internal static class WatchdogDisarmWait
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
@@ -20,7 +20,7 @@ internal static class GuardWait
     /// <see cref="Reason.StepTimeout"/>: the leader did not confirm in time; maintenance mode stays on. <see cref="Reason.PlanStale"/>:
     /// maintenance mode was ended during the wait.
     /// </exception>
-    public static async Task UntilOffAsync(
+    public static async Task WaitUntilDisarmedAsync(
         IClusterStore store, ClusterConfig config, ClusterSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
     {
         var timeout = config.Leader.Ttl + ExtraWait;

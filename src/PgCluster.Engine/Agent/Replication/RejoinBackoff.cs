@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Agent;
 /// The backoff between attempts to rejoin, which doubles after each consecutive failure. Without it, a persistent error would cost a base
 /// backup every few seconds. A new leader term resets it.
 /// </summary>
-internal sealed class RejoinPause(TimeProvider time)
+internal sealed class RejoinBackoff(TimeProvider time)
 {
     /// <summary>The maximum delay after a rewind or a base backup.</summary>
     internal static readonly TimeSpan Longest = TimeSpan.FromMinutes(5);

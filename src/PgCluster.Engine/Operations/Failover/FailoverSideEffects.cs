@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Finds what a failover would lose or break: slots, unlogged tables, collations and settings of the target.</summary>
-internal static class WhatStaysBehind
+internal static class FailoverSideEffects
 {
     private const int MaxListed = 10;
 
