@@ -35,6 +35,7 @@ internal sealed class Liveness(SimulatedCluster cluster)
                 World.Fail($"no recovery: {Bound.TotalMinutes} minutes after the last fault, {cluster.FindDamage(since)}");
             }
 
+            await EndRestoredMaintenanceAsync();
             await FailOverByHandAsync();
         }
 
@@ -50,6 +51,15 @@ internal sealed class Liveness(SimulatedCluster cluster)
     private bool HasAskedForOperator() => cluster.Config.Failover.Mode == FailoverMode.Manual
         || cluster.Etcd.List(StoreKeys.History)
             .Exists(entry => entry.Value.Contains(nameof(OperationOutcome.NeedsOperator), StringComparison.Ordinal));
+
+    /// <summary>A snapshot of etcd can contain maintenance mode. The manual tells the DBA to end it after a restore.</summary>
+    private async Task EndRestoredMaintenanceAsync()
+    {
+        if (HasLostState && cluster.Etcd.List(StoreKeys.Suspended).Count > 0)
+        {
+            await cluster.Operator.ResumeAsync();
+        }
+    }
 
     /// <summary>In failover.mode manual, the DBA replaces a last leader that has no primary's data directory to start from.</summary>
     private async Task FailOverByHandAsync()

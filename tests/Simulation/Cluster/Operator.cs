@@ -1,5 +1,6 @@
 using PgCluster.Engine.Native;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 
 namespace PgCluster.Tests.Simulation.Cluster;
@@ -10,6 +11,12 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     private readonly List<SimulatedProcess> _clients = [];
 
     public Host Host => host;
+
+    public Task<bool?> SuspendAsync() => RunAsync(async (scope, _) =>
+        await Suspension.BeginAsync(scope.Store, scope.Config, "dba", "work", Seconds(600), false, scope.Time, default) is not null);
+
+    public Task<bool?> ResumeAsync() =>
+        RunAsync(async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
 
     /// <inheritdoc cref="RunAsync(Func{ClusterScope, ClusterOperation})"/>
     public Task<OperationOutcome?> FailOverAsync(FailoverRequest request) => RunAsync(scope => FailoverOperation.For(scope, request));

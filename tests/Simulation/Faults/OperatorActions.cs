@@ -88,7 +88,7 @@ internal static class OperatorActions
         var restore = server.Spawn();
         if (scene.Dice.Chance(0.5))
         {
-            await ResumeAsync(scene);
+            await scene.Cluster.Operator.ResumeAsync();
         }
 
         await scene.WaitAsync(Seconds(5), Seconds(30));
@@ -109,16 +109,12 @@ internal static class OperatorActions
     /// <summary>Suspends the cluster and stops a server, as the manual advises for work by hand.</summary>
     private static async Task WhileSuspendedAsync(Scene scene, Server server, Func<Server, Task> work)
     {
-        await scene.Cluster.Operator.RunAsync(async (scope, _) =>
-            await Suspension.BeginAsync(scope.Store, scope.Config, "dba", "work", Seconds(600), false, scope.Time, default) is not null);
+        await scene.Cluster.Operator.SuspendAsync();
         await scene.WaitAsync(Seconds(2), Seconds(4));
         server.Postmaster?.Shutdown();
         await scene.World.UntilAsync(() => server.Postmaster is null, Seconds(60));
         await scene.WaitAsync(Ms(10), Seconds(1));
         await work(server);
-        await ResumeAsync(scene);
+        await scene.Cluster.Operator.ResumeAsync();
     }
-
-    private static Task<bool?> ResumeAsync(Scene scene) => scene.Cluster.Operator.RunAsync(
-        async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
 }

@@ -37,6 +37,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Pair, new("standby-has-a-copy-of-the-list-of-its-primary", PromoteCopyAsync)),
         new(Pair, new("no-standby-is-left", LoseLastStandbyAsync) { DestroysState = true }),
         new(Three, new("standby-has-other-wal-on-the-same-timeline", DivergeAsync) { DestroysState = true }),
+        new(Three, new("snapshot-of-etcd-in-maintenance-mode", RestoreMaintenanceAsync) { DestroysState = true }),
         new(Three, new("stale-primary-after-a-restore-of-etcd", RestoreBeforeFailoverAsync)),
         new(
             ClusterSetup.Of(
@@ -178,6 +179,16 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         scene.Victim.Server.Kill("by the fault");
         await scene.UntilAsync(() => scene.Cluster.Primary is not null);
         await WhileOffAsync(scene, "pg2", server => server.Disk.Files = null);
+    }
+
+    private static async Task RestoreMaintenanceAsync(Scene scene)
+    {
+        await scene.Cluster.Operator.SuspendAsync();
+        var restore = scene.Cluster.Etcd.TakeSnapshot();
+        await scene.Cluster.Operator.ResumeAsync();
+        await RestoreAsync(scene, restore);
+        await scene.HoldAsync();
+        scene.Victim.Server.Kill("by the fault");
     }
 
     /// <summary>etcd forgets a failover, and only the old primary is left to notice.</summary>
