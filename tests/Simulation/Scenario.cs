@@ -25,6 +25,7 @@ internal sealed class Scenario
         (_snapshots, _liveness) = (new(_cluster), new(_cluster));
         _faults = [.. Catalogue.Where(f => f.Applies(_cluster.Setup))];
         _cluster.Ledger.PrimaryOpened += OnPrimaryOpened;
+        _cluster.Ledger.CannotKnow = HasNoWitness;
     }
 
     private static IReadOnlyList<Fault> Catalogue { get; } =
@@ -122,8 +123,11 @@ internal sealed class Scenario
             ? fault.Outage + (victim.Server.ReplicationTimeout * 1.5)
             : fault.Outage;
 
-        // When commits wait for several standbys, they may need one that has not voted, is ahead of the winner and must be rewound.
-        bound += _cluster.Config.Synchronous.Standbys > 1 ? _cluster.Config.Failover.FollowTimeout / 2 : TimeSpan.Zero;
+        // Commits may need a standby that has not voted, is ahead of the winner and must be rewound.
+        bound += _cluster.Config.Synchronous.Standbys > 1 ? Seconds(4) : TimeSpan.Zero;
+
+        // After a restore of etcd, a failsafe leader looks healthy while the other agents still promise not to replace it.
+        bound = _cluster.Config.Leader.Failsafe && _liveness.HasLostState ? null : bound;
         var lengthOfFault = Dice.Between(Seconds(3), Seconds(40));
         await CauseAsync(fault, victim, async () =>
         {
@@ -151,6 +155,12 @@ internal sealed class Scenario
         await fault.RunAsync(new(_cluster, victim, _snapshots, _isDrill, hold));
         _world.Trace?.Write("FAULT", $"{fault.Name} has ended ({victim.Name})");
     }
+
+    /// <summary>etcd has forgotten a failover, and the server's agent can reach no node that is on the later timeline.</summary>
+    private bool HasNoWitness(Server server) => Occurred.Contains("etcd-restored")
+        && _cluster.Nodes.Where(n => n.Server.Disk.Files?.Wal.Timeline > server.Files.Wal.Timeline).All(n =>
+            n.Agent?.Process.IsRunning != true
+            || !_world.Network.Connects(server.Host, n.Host) || !_world.Network.Connects(n.Host, server.Host));
 
     /// <summary>A standby that has no list of its own inherits one, unless too few nodes would be left to wait for.</summary>
     private void OnPrimaryOpened(Server primary)

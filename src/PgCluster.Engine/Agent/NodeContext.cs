@@ -33,7 +33,7 @@ internal sealed class NodeContext : AgentContext
     {
         (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
         _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time);
-        Records = new RecordAge(store);
+        Records = new RecordAge(store, Config.Leader.Ttl, Time);
         Jobs = new NodeJobs(this);
         Guard = new WatchdogStarter(guard, logger);
         Contacts = new PoolerConnections(store, peers, Config, time);
@@ -97,6 +97,9 @@ internal sealed class NodeContext : AgentContext
 
     /// <summary>The timestamp since which this standby has not been streaming; 0 while it streams.</summary>
     public long StrandedSince { get; set; }
+
+    /// <summary>The leader's term in which the agent last compared this server's WAL with the leader's.</summary>
+    public string? InspectedTerm { get; set; }
 
     /// <summary>Applies one transition atomically, because a lost lease stops the server without acquiring the gate.</summary>
     public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);

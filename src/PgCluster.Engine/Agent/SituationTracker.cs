@@ -65,7 +65,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             Locked = state.Lock is not null,
             Starting = node.Intent.Starting,
             StoppedByAgent = node.Intent.StoppedByAgent,
-            Stranded = node.StrandedSince != 0 && node.Time.GetElapsedTime(node.StrandedSince) > node.Config.Failover.FollowTimeout / 3,
+            Stranded = IsStranded(status, state),
             ElectionIsOverdue = node.ElectionIsOverdue,
             Unfit = unfit,
             Promised = failsafe.IsPromised,
@@ -73,6 +73,14 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             Suspended = state.IsSuspended,
         };
     }
+
+    /// <summary>
+    /// A standby that missed the election can be ahead of the winner. It is inspected at once, because commits may be waiting for it.
+    /// </summary>
+    private bool IsStranded(PostgresStatus status, ClusterState state) => node.StrandedSince != 0
+        && (node.Time.GetElapsedTime(node.StrandedSince) > node.Config.Failover.FollowTimeout / 3
+            || (state.Synchronous?.Previous?.EndsAt is { } fork && status.Timeline == fork.Timeline && status.Lsn > fork.Lsn
+                && node.InspectedTerm != state.Leader?.Term));
 
     /// <summary>
     /// Measures another leader's silence. Returns the leader; null if there is none, or its watchdog has killed its server.

@@ -21,7 +21,7 @@ internal static class FirstStartRule
         var servers = nodes.Where(n => n.Report is { Postgres.Data: DataDirectoryState.Cluster }).ToArray();
         var primaries = servers.Where(n => n.Report!.Postgres.Role != NodeRole.Standby).ToArray();
         return found.Length > 0 ? $"PostgreSQL on {found} was running before its agent started; run Initialize-PgCluster to adopt it"
-            : silent.Length > 0 ? $"the agent of {silent} has not reported yet"
+            : silent.Length > 0 ? $"no agent has reported yet for {silent}"
             : unclear.Length > 0 ? $"the content of the data directory of {unclear} is not recognized"
             : servers.Length == 0 ? "no node has a database yet; run Initialize-PgCluster -New to create one"
             : servers.Select(n => n.Report!.Postgres.SystemIdentifier).Distinct(StringComparer.Ordinal).Count() > 1

@@ -144,7 +144,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>The reason why this leader should step down in favor of an eligible standby; null when it should not.</summary>
     public string? Unfit { get; init; }
 
-    /// <summary>True when this standby has not streamed for so long that the cause cannot be a transient fault.</summary>
+    /// <summary>True when this standby is not streaming, and the cause cannot be a transient fault.</summary>
     public bool Stranded { get; init; }
 
     /// <summary>True when there has been no leader for long enough that another node could have been elected.</summary>

@@ -141,7 +141,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         Assert.DoesNotContain(await lab.Cluster.CheckAsync(Token), c => c.Name == "PrivateFiles");
         File.SetUnixFileMode(key, File.GetUnixFileMode(key) | UnixFileMode.OtherRead);
 
-        Assert.Equal($"chmod o= {key}", Assert.Single(await lab.Cluster.CheckAsync(Token), c => c.Name == "PrivateFiles").Remedy);
+        Assert.Equal($"run chmod o= {key}", Assert.Single(await lab.Cluster.CheckAsync(Token), c => c.Name == "PrivateFiles").Remedy);
         await lab.KillAsync("proxy-app");
         await lab.StartAgainAsync("proxy-app");
         await Poll.UntilAsync("the proxy names it", () => lab.LogOf("proxy-app").Contains($"chmod o= {key}", StringComparison.Ordinal));

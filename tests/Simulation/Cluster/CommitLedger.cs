@@ -19,6 +19,9 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
     /// <summary>A primary that another program has started on old data. Its commits are not the cluster's.</summary>
     public Server? Intruder { get; set; }
 
+    /// <summary>Whether a server that lacks a commit had no way to learn of it. The guarantees list that exception.</summary>
+    public Func<Server, bool> CannotKnow { get; set; } = _ => false;
+
     public int Commits { get; private set; }
 
     /// <summary>How often commits were lost, whether or not the configuration allows that.</summary>
@@ -35,6 +38,7 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
         _opened = (primary, primary.Files.Wal);
         if (_latest is { } latest && !primary.Files.Wal.Contains(latest))
         {
+            IsStrict &= !(latest.Timeline > primary.Files.Wal.Timeline && CannotKnow(primary));
             Lost(latest, $"{primary.Name} accepts writes at {primary.Files.Wal}", IsStrict);
             _latest = latest.SharedWith(primary.Files.Wal);
         }

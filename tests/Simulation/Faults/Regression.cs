@@ -38,6 +38,11 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Pair, new("no-standby-is-left", LoseLastStandbyAsync) { DestroysState = true }),
         new(Three, new("standby-has-other-wal-on-the-same-timeline", DivergeAsync) { DestroysState = true }),
         new(Three, new("snapshot-of-etcd-in-maintenance-mode", RestoreMaintenanceAsync) { DestroysState = true }),
+        new(Three, new("frozen-leader-misses-a-failover-and-a-restore-of-etcd", RestoreWhileFrozenAsync)),
+        new(
+            ClusterSetup.Of(3, new() { Mode = SynchronousMode.Protection, Method = SynchronousMethod.First }),
+            new("standby-that-missed-the-election-is-ahead", MissElectionAsync)),
+        new(ClusterSetup.Of(2, Availability), new("only-witness-of-a-failover-is-frozen-for-a-while", RestoreWhileBothFrozenAsync)),
         new(Three, new("stale-primary-after-a-restore-of-etcd", RestoreBeforeFailoverAsync)),
         new(
             ClusterSetup.Of(
@@ -189,6 +194,62 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         await RestoreAsync(scene, restore);
         await scene.HoldAsync();
         scene.Victim.Server.Kill("by the fault");
+    }
+
+    /// <summary>The revision of the snapshot is newer than any that pg1 has seen, so only the other agents know of the failover.</summary>
+    private static Task RestoreWhileFrozenAsync(Scene scene) => RestoreUnnoticedAsync(scene, []);
+
+    private static Task RestoreWhileBothFrozenAsync(Scene scene) => RestoreUnnoticedAsync(scene, [scene.Cluster["pg2"].Agent!.Process]);
+
+    private static async Task RestoreUnnoticedAsync(Scene scene, List<SimulatedProcess> frozenWitnesses)
+    {
+        var (cluster, agent) = (scene.Cluster, scene.Victim.Agent!.Process);
+        agent.Freeze();
+        await scene.WaitAsync(Seconds(4), Seconds(5));
+        var restore = cluster.Etcd.TakeSnapshot();
+        await scene.UntilAsync(() => cluster.Primary is { } primary && primary != scene.Victim);
+        await scene.WaitAsync(Seconds(2), Seconds(3));
+        foreach (var other in scene.Others)
+        {
+            scene.World.Network.Cut(other.Host, cluster.Etcd.Host);
+        }
+
+        await RestoreAsync(scene, restore);
+        await scene.WaitAsync(Seconds(5), Seconds(6));
+        frozenWitnesses.ForEach(witness => witness.Freeze());
+        agent.Thaw();
+        await scene.WaitAsync(Seconds(20), Seconds(25));
+        if (scene.Victim.Server.AcceptsWrites)
+        {
+            scene.World.Fail("the old primary has started without waiting for a standby");
+        }
+
+        frozenWitnesses.ForEach(witness => witness.Thaw());
+        await scene.WaitAsync(Seconds(10), Seconds(15));
+        foreach (var other in scene.Others)
+        {
+            scene.World.Network.Heal(other.Host, cluster.Etcd.Host);
+        }
+    }
+
+    /// <summary>Only pg3 receives the last WAL, and its agent votes too late.</summary>
+    private static async Task MissElectionAsync(Scene scene)
+    {
+        var (cluster, late) = (scene.Cluster, scene.Cluster["pg3"]);
+        scene.World.Network.Cut(scene.Victim.Host, cluster["pg2"].Host);
+        await scene.UntilAsync(() => late.Server.Files.Wal.End.Value > cluster["pg2"].Server.Files.Wal.End.Value + 0x100);
+        late.Agent!.Process.Freeze();
+        await HostFaults.WhileOffAsync(scene.Victim, async () =>
+        {
+            scene.World.Network.Heal(scene.Victim.Host, cluster["pg2"].Host);
+            await scene.UntilAsync(() => cluster.Primary is not null);
+            late.Agent.Process.Thaw();
+            var since = scene.World.Now;
+            if (!await scene.World.UntilAsync(() => cluster.Poolers.Any(p => p.LastServed > since), Seconds(8)))
+            {
+                scene.World.Fail("commits still wait for the standby that is ahead of the new primary");
+            }
+        });
     }
 
     /// <summary>etcd forgets a failover, and only the old primary is left to notice.</summary>

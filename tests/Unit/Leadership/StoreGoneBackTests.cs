@@ -17,7 +17,7 @@ public sealed class StoreGoneBackTests
     public void The_records_are_outdated_until_a_leader_serves(long? leader, long lastLeader, bool isOutdated)
     {
         var store = StoreSubstitute.Create();
-        var age = new RecordAge(store);
+        var age = new RecordAge(store, TimeSpan.FromSeconds(10), TimeProvider.System);
         store.Generation.Returns(1);
 
         Assert.True(age.Follow(State(10, 12), generation: 1));

@@ -124,6 +124,7 @@ internal sealed class NodeLeader(
     public async Task RecordProgressAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
     {
         LastServing = (status, recorded);
+        node.Records.NoteServing();
         var step = synchronous.Look(status, recorded);
         StoreOperation[] operations =
         [

@@ -55,11 +55,14 @@ internal sealed class PrimaryRecovery(
     /// </summary>
     private async Task<bool> FindLostWalAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        // Ask the other agents directly in two cases. An agent that has not seen the server run cannot know what happened to its disk. And
-        // after etcd has reverted to an older state, the reports in it may be as old as the records.
-        var objection = leader.LastServing is null || node.Records.IsOutdated
-            ? await check.CompareWithPeersAsync(situation.Server, situation.LastLeader, cancellationToken)
-            : await check.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken);
+        // An agent that has not seen the server run cannot know what happened to its disk. After etcd has reverted to an older state, the
+        // reports in it may be as old as the records.
+        TimeSpan? patience = leader.LastServing is null || node.Records.IsOutdated ? CrashRule.ElectionGracePeriod(node.Config)
+            : node.Records.MayHaveMissedRevert ? node.Config.Health.ProbeTimeout
+            : null;
+        var objection = patience is null
+            ? await check.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken)
+            : await check.CompareWithPeersAsync(situation.Server, situation.LastLeader, patience.Value, cancellationToken);
         if (objection is not null)
         {
             await stepDown.KillAndReleaseAsync(objection, cancellationToken);

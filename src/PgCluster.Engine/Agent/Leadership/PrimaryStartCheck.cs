@@ -20,19 +20,20 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
     /// <summary>
     /// Compares the stopped server with the other agents' responses. Returns the objection, or null. After a power cut the agents start one
     /// after another. The wait for the first standby may be long, because synchronous commits cannot succeed without it anyway. The others
-    /// then get a few seconds, so that a node that stays down does not keep the primary down.
+    /// then get less time, so that a node that stays down does not keep the primary down.
     /// </summary>
-    public async Task<string?> CompareWithPeersAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
+    /// <param name="patience">How long the others get.</param>
+    public async Task<string?> CompareWithPeersAsync(
+        PostgresStatus server, LastLeader? last, TimeSpan patience, CancellationToken cancellationToken)
     {
-        var brief = CrashRule.ElectionGracePeriod(node.Config);
         var commitsWait = await node.Store.GetSynchronousAsync(cancellationToken) is { Count: > 0 };
-        using var limit = new TimeLimit(commitsWait ? node.Config.Failover.FollowTimeout : brief, node.Time, cancellationToken);
+        using var limit = new TimeLimit(commitsWait ? node.Config.Failover.FollowTimeout : patience, node.Time, cancellationToken);
         var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(async n =>
         {
             var report = await AskAsync(n.Name, limit.Token);
             if (CommitQuorum.IsStandby(report?.Postgres))
             {
-                limit.Restart(brief);
+                limit.Restart(patience);
             }
 
             return report;

@@ -65,7 +65,7 @@ internal sealed class NodeRejoin(NodeContext node)
             new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy },
             _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0,
             node.HasRewrittenWal);
-        node.StrandedSince = 0;
+        (node.StrandedSince, node.InspectedTerm) = (0, situation.Leader.Term);
         if (plan.Method == RejoinMethod.Impossible)
         {
             ReportRepairNeeded(plan, situation.Leader, began);
