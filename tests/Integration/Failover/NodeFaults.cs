@@ -128,8 +128,18 @@ internal static class NodeFaults
     public static async Task<string> UntilReplacedAsync(this ClusterLab lab, params string[] old)
     {
         string? next = null;
-        await Poll.UntilAsync($"another node than {string.Join(" and ", old)} is the primary", async () =>
-            (next = (await lab.Cluster.GetClusterAsync(Token)).Primary) is not null && !old.Contains(next));
+        try
+        {
+            await Poll.UntilAsync($"another node than {string.Join(" and ", old)} is the primary", async () =>
+                (next = (await lab.Cluster.GetClusterAsync(Token)).Primary) is not null && !old.Contains(next));
+        }
+        catch (TimeoutException e)
+        {
+            var logs = lab.Config.Nodes.Select(n => n.Name).Except(old)
+                .SelectMany(name => File.ReadLines(lab.Info.Processes.Single(p => p.Name == "agent-" + name).LogFile).TakeLast(30));
+            throw new TimeoutException($"{e.Message} The remaining agents logged:\n{string.Join('\n', logs)}", e);
+        }
+
         return next!;
     }
 
