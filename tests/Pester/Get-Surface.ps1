@@ -82,7 +82,7 @@ function Write-Command([string[]] $Words) {
     $options, $commands = ($help -split '(?m)^Options:')[1] -split '(?m)^Commands:'
     $flags = [regex]::Matches($options, '(?m)(?<=^  (-\S+, )*)-[\w?-]+').Value
     Write-Line "command pgcluster $Words".TrimEnd() @($flags.Where{ -not $Words -or $_ -notin '-?', '-h', '--help', '-c', '--config-file', '--json' })
-    foreach ($command in [regex]::Matches("$commands", '(?m)(?<=^  )[\w-]+')) { Write-Command ($Words + $command.Value) }
+    foreach ($command in [regex]::Matches("$commands", '(?m)(?<=^  ([\w-]+, )*)[\w-]+')) { Write-Command ($Words + $command.Value) }
 }
 Write-Command @()
 

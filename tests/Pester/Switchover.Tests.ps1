@@ -367,7 +367,7 @@ Describe 'Bad input to a switchover' -Tag Cluster {
         $failure = Get-RefusalOf $pair { Start-PgSwitchover $old $new -Limit $quick -Wait -Confirm:$false }
         Get-IdOf $failure | Should -Be 'PreflightFailed'
         "$failure" | Should -Match 'public\.orders is missing on the target.*CopySchema'
-        "$failure" | Should -Match 'public\.parts: tables on the target that are not empty.*TruncateTarget'
+        "$failure" | Should -Match 'TargetEmpty: .*public\.parts.*TruncateTarget'
         Test-PgSwitchover $old $new -Limit $quick | Should -BeFalse
         Get-IdOf (Get-RefusalOf $pair { Start-PgSwitchover $old $new -Rollback -Limit $quick -Confirm:$false }) | Should -Be 'SwitchoverNotReady'
     }
