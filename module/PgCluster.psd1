@@ -76,6 +76,7 @@
         'Test-PgSwitchover'
         'Update-PgDaemon'
         'Wait-PgClusterNode'
+        'Wait-PgOperation'
         'Watch-PgCluster'
         'Watch-PgPrimary'
     )

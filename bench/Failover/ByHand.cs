@@ -43,6 +43,20 @@ internal sealed class ByHand : IAsyncDisposable
         return hand;
     }
 
+    /// <summary>Controls a server of a playground that has no agents.</summary>
+    public static LocalPostgresServer Manage(PlaygroundInfo playground, PlaygroundServer server) => new(
+        new LocalPostgresOptions
+        {
+            NodeName = server.Name,
+            Port = LibpqUri.Parse(server.Uri).Port,
+            PassFile = playground.PasswordFile,
+            DataDirectory = server.DataDirectory,
+            LogFile = Path.Combine(Path.GetDirectoryName(server.DataDirectory)!, "postgres.log"),
+            ReplicationUser = "replicator",
+        },
+        TimeProvider.System,
+        Microsoft.Extensions.Logging.Abstractions.NullLogger<LocalPostgresServer>.Instance);
+
     /// <summary>Moves the primary to a synchronous standby; returns how long each step took, in milliseconds, in order.</summary>
     public async Task<IReadOnlyList<(string Step, double Ms)>> MoveAsync(CancellationToken cancellationToken)
     {
@@ -179,18 +193,7 @@ internal sealed class ByHand : IAsyncDisposable
     private async Task RejoinAsync(PlaygroundServer old, LibpqUri target, string targetName, CancellationToken cancellationToken)
     {
         await _servers[old.Name].DisposeAsync();
-        await using var server = new LocalPostgresServer(
-            new LocalPostgresOptions
-            {
-                NodeName = old.Name,
-                Port = LibpqUri.Parse(old.Uri).Port,
-                PassFile = _playground.PasswordFile,
-                DataDirectory = old.DataDirectory,
-                LogFile = Path.Combine(Path.GetDirectoryName(old.DataDirectory)!, "postgres.log"),
-                ReplicationUser = "replicator",
-            },
-            TimeProvider.System,
-            Microsoft.Extensions.Logging.Abstractions.NullLogger<LocalPostgresServer>.Instance);
+        await using var server = Manage(_playground, old);
         await server.Replication.FollowAsync(new Engine.State.UpstreamAddress(targetName, target.Host, target.Port), cancellationToken);
         _servers[old.Name] = await OpenAsync(old, cancellationToken);
     }

@@ -8,7 +8,8 @@ using PgCluster.Tests.Integration.Fixtures;
 // The clients' write gap of a planned failover, ours beside the floor: the same move by hand. Two playgrounds stand side by side all the
 // time, one with agents and proxies for ours, one without for the floor, so that nothing repairs what a hand does; rounds alternate, only
 // one has load at a time.
-var arguments = BenchArguments.Parse(args, ("rounds", 9, 1), ("writers", 16, 1), ("warmup", 1, 0));
+var arguments = BenchArguments.Parse(
+    args, ("rounds", 9, 1), ("writers", 16, 1), ("warmup", 1, 0), ("dirty-mb", 0, 0), ("archive", 0, 0), ("reports", 0, 0));
 if (arguments is null)
 {
     return 2;
@@ -26,8 +27,10 @@ try
     BenchOutput.Progress("creating two playgrounds");
     var oursInfo = await withAgents.CreateAsync(ours, null, token);
     var floorInfo = await bare.CreateAsync(floor, null, token);
-    await using var hand = await ByHand.PrepareAsync(floorInfo, token);
     await using var cluster = ClusterConnection.Open(oursInfo.ConfigFile);
+    await WorkloadOf(oursInfo).PrepareAsync(cluster, token);
+    await WorkloadOf(floorInfo).PrepareAsync(null, token);
+    await using var hand = await ByHand.PrepareAsync(floorInfo, token);
 
     for (var i = -arguments["warmup"]; i < arguments["rounds"]; i++)
     {
@@ -113,8 +116,15 @@ async Task<Round> MoveOursAsync(ClusterConnection cluster, PlaygroundInfo playgr
 {
     var request = new FailoverRequest { Why = "bench", Actor = "bench" };
     await using var meter = await StartAsync(playground);
+
+    // The floor runs without reports, because its clients would wait for them.
+    var standbys = (await cluster.GetNodesAsync(token)).Where(n => n.Role == NodeRole.Standby).Select(n => n.Name);
+    var reports = arguments["reports"] > 0
+        ? await WorkloadOf(playground).StartReportsAsync(arguments["reports"], standbys, token)
+        : Task.CompletedTask;
     var failover = await cluster.PrepareAsync(request, token);
     var operation = await failover.RunAsync(null, token);
+    await reports;
     if (operation.Outcome != OperationOutcome.Succeeded)
     {
         throw new InvalidOperationException($"the failover {operation.Outcome}: {operation.Error}\n{string.Join('\n', operation.Steps)}");
@@ -141,8 +151,11 @@ async Task<Round> MoveByHandAsync(ByHand hand, PlaygroundInfo playground, int nu
     return new Round(number, false, report, steps);
 }
 
+Workload WorkloadOf(PlaygroundInfo playground) => new(playground, arguments["dirty-mb"], arguments["archive"] > 0);
+
 async Task<WriteGapMeter> StartAsync(PlaygroundInfo playground)
 {
+    await WorkloadOf(playground).DirtyAsync(token);
     var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = playground.ClientUri, Writers = arguments["writers"] }, token);
     await Task.Delay(TimeSpan.FromSeconds(1), token);
     return meter;

@@ -58,18 +58,14 @@ internal static class FaultCatalogue
             await PowerCutAsync(scene, scene.Primary);
         }),
 
-        // While there is WAL to write to, the server goes on and only refuses what needs more room: nobody takes over from it.
-        new("disk-full", "disk of the primary full", FillAsync) { StopsWrites = true },
+        new("disk-full", "disk of the primary full", FillAsync),
         new("election-agent", "kill -9 of the primary's postmaster and agent, then of the best candidate's agent", ElectionAsync),
         new("pooler-kill", "kill -9 of the application's pooler", scene =>
         {
             Kill(scene, scene.Cluster.Unit("pgbouncer-app"));
             return Task.CompletedTask;
         }),
-        new("client-kill", "kill -9 of the client in the middle of a planned failover", ClientKillAsync)
-        {
-            LongestGap = TimeSpan.FromSeconds(30)
-        },
+        new("client-kill", "kill -9 of the client in the middle of a planned failover", ClientKillAsync),
         .. ServerFaults.All,
         .. SequenceFaults.All,
         .. SnapshotFaults.All,
@@ -77,7 +73,7 @@ internal static class FaultCatalogue
     ];
 
     /// <summary>No fault of a cluster but a proof that this suite would see a second writer: a round of it has to break.</summary>
-    public static Fault Proof { get; } = new("second-writer", "a standby promoted manually, without its agent", async scene =>
+    private static Fault Proof { get; } = new("second-writer", "a standby promoted manually, without its agent", async scene =>
     {
         await using var source = DirectSource.Open(scene.Cluster.Host(scene.Synchronous).Address, "postgres", TimeSpan.FromSeconds(5));
         foreach (var sql in new[] { "alter system set synchronous_standby_names = ''", "select pg_reload_conf()", "select pg_promote()" })
@@ -89,6 +85,9 @@ internal static class FaultCatalogue
         scene.Done($"promoted {scene.Synchronous}");
         await scene.HoldAsync();
     });
+
+    /// <summary>The faults that run only when they are named.</summary>
+    public static IReadOnlyList<Fault> OnRequest { get; } = [Proof, BusyMachine.Fault];
 
     private static void KillPostmaster(FaultScene scene)
     {
@@ -239,8 +238,8 @@ internal static class FaultCatalogue
             await Task.Delay(10, scene.Token);
         }
 
-        // From the lock to the last standby it takes between one second and a few.
-        await scene.AnyMomentAsync(3);
+        // From the lock to the last standby it takes about a second.
+        await scene.AnyMomentAsync(1);
         scene.Done(process.Signal(UnixSignal.Kill) ? "killed the client" : "the client had ended");
         await process.WaitForExitAsync(TimeProvider.System, scene.Token);
     }

@@ -22,7 +22,7 @@ internal sealed record FaultOptions
           --synchronous    repeats the run in each mode: manual, availability, protection     (manual)
           --pace           milliseconds that a writer pauses between commits                  (4)
           --etcd           etcd on the database hosts, on three of its own, or as a fault needs it  (auto)
-          --restart-delay  seconds until a host restarts a program that exited                (1)
+          --restart-delay  seconds until a host restarts a program; a fifth for an agent      (1)
           --disk           megabytes of each host's disk                                      (1536)
           --agent          the executable pgcluster                                           (the one built with this)
           --set            an option of the configuration, for example leader.ttl=3s
@@ -51,7 +51,7 @@ internal sealed record FaultOptions
     public double RestartDelay { get; init; } = 1;
     public int DiskMegabytes { get; init; } = 1536;
     public string? Agent { get; init; }
-    public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
+    public IReadOnlyDictionary<string, string> Settings { get; init; } = HostedClusterOptions.OfNewCluster;
     public bool Json { get; init; }
     public string? Markdown { get; init; }
     public string Keep { get; init; } = "fault-logs";

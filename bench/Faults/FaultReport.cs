@@ -8,13 +8,13 @@ internal static class FaultReport
 {
     private static readonly string[] Head =
         [
-            "fault", "mode", "rounds", "passed", "lost commits", "two primaries", "median gap s", "max gap s", "client errors",
-            "longest commit s", "recovered after s"
+            "fault", "mode", "rounds", "passed", "lost commits", "two primaries", "floor s", "median gap s", "max gap s",
+            "client errors", "longest commit s", "recovered after s"
         ];
 
-    public static void Show(IReadOnlyList<RoundResult> results)
+    public static void Show(FaultOptions options, IReadOnlyList<RoundResult> results)
     {
-        BenchOutput.Table(Head, Rows(results).Select(row => (IReadOnlyList<object>)[row.Fault.Name, .. row.Cells]));
+        BenchOutput.Table(Head, Rows(options, results).Select(row => (IReadOnlyList<object>)[row.Fault.Name, .. row.Cells]));
         foreach (var failed in results.Where(result => result.Broken.Count > 0))
         {
             Console.Out.WriteLine(
@@ -49,7 +49,7 @@ internal static class FaultReport
             CultureInfo.InvariantCulture, $"; {TimeProvider.System.GetUtcNow():yyyy-MM-dd}, {Environment.ProcessorCount} cores.\n\n");
         text.Append("| ").AppendJoin(" | ", Head).Append(" |\n|").Append(string.Concat(Head.Select((_, i) => i == 0 ? "---|" : "---:|")))
             .Append('\n');
-        foreach (var (fault, cells) in Rows(results))
+        foreach (var (fault, cells) in Rows(options, results))
         {
             text.Append("| ").Append(fault.What).Append(" (`").Append(fault.Name).Append("`) | ").AppendJoin(" | ", cells).Append(" |\n");
         }
@@ -67,9 +67,9 @@ internal static class FaultReport
     public static Task WriteMarkdownAsync(string file, FaultOptions options, IReadOnlyList<RoundResult> results) =>
         MarkdownFile.WriteAsync(file, options.Soak ? "soak" : "faults", Markdown(options, results));
 
-    private static IEnumerable<(Fault Fault, string[] Cells)> Rows(IReadOnlyList<RoundResult> results)
+    private static IEnumerable<(Fault Fault, string[] Cells)> Rows(FaultOptions options, IReadOnlyList<RoundResult> results)
     {
-        var groups = FaultCatalogue.All.Append(FaultCatalogue.Proof).SelectMany(fault =>
+        var groups = FaultCatalogue.All.Concat(FaultCatalogue.OnRequest).SelectMany(fault =>
             results.Where(result => result.Fault == fault.Name).GroupBy(result => result.Mode, (_, rounds) => (fault, rounds.ToList())));
         foreach (var (fault, rounds) in groups)
         {
@@ -85,6 +85,7 @@ internal static class FaultReport
                     : "?",
                 Text(rounds.Sum(round => round.WritersAtOnce))
                     + (rounds.Sum(round => round.AcceptingAtOnce) is var accepting and > 0 ? $" (accepting {accepting})" : ""),
+                Number(FaultFloor.Of(fault, options).TotalSeconds),
                 Seconds(clients, client => client.WriteGapMs, samples => samples.Median),
                 Seconds(clients, client => client.WriteGapMs, samples => samples.Maximum),
                 Text(clients.Sum(client => client.ClientErrors)),

@@ -17,7 +17,7 @@ try
     faults = options.Faults is ["all"]
         ? [.. FaultCatalogue.All]
         : [
-            .. options.Faults.Select(name => FaultCatalogue.All.Append(FaultCatalogue.Proof).FirstOrDefault(fault => fault.Name == name)
+            .. options.Faults.Select(name => FaultCatalogue.All.Concat(FaultCatalogue.OnRequest).FirstOrDefault(f => f.Name == name)
                 ?? throw new FormatException($"no fault is named {name}"))
         ];
     if (options.Etcd == EtcdLayout.Shared)
@@ -69,7 +69,7 @@ async Task<int> RunAllAsync(HostNetwork network, CancellationToken cancellationT
     }
     else
     {
-        FaultReport.Show(results);
+        FaultReport.Show(options, results);
     }
 
     if (options.Markdown is { } markdown)

@@ -15,8 +15,8 @@ internal sealed record Contender(
 {
     public static IReadOnlyList<Contender> All(UnplannedOptions options) =>
     [
-        Ours("ours", "PgCluster, defaults", 10, [], options),
-        Ours("ours-fast", "PgCluster, fast profile", 3, new() { ["leader.ttl"] = "3s", ["etcd.timeout"] = "1s" }, options),
+        Ours("ours", "PgCluster, new cluster", 1.5, new(HostedClusterOptions.OfNewCluster), options),
+        Ours("ours-ttl", "PgCluster, no standby lease", 10, [], options),
         Patroni("patroni", "Patroni, defaults", PatroniSettings.Defaults),
         Patroni("patroni-small", "Patroni, smallest settings", PatroniSettings.Smallest),
     ];

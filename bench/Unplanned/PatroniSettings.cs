@@ -10,7 +10,7 @@ internal sealed record PatroniSettings
 
     /// <summary>
     /// The smallest ones that keep loop_wait + 2 * retry_timeout &lt;= ttl. Patroni asks each member of etcd for at least a second, so with
-    /// a smaller retry_timeout it would never ask a second one. Newer versions take no ttl below 20. HAProxy asks as often as is bearable.
+    /// a smaller retry_timeout it would never ask a second one. Patroni 4 raises them to its minimum. HAProxy asks as often as is bearable.
     /// </summary>
     public static PatroniSettings Smallest { get; } = new()
     {

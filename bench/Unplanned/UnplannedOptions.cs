@@ -8,7 +8,7 @@ internal sealed record UnplannedOptions
                [--seed N] [--agent PATH] [--json] [--markdown FILE] [--keep DIRECTORY]
 
           --fault      postmaster-kill, power-cut                                         (all)
-          --contender  ours, ours-fast, patroni, patroni-small                            (all that can run here)
+          --contender  ours, ours-ttl, patroni, patroni-small                             (all that can run here)
           --rounds     how often each fault is done to each contender                     (5)
           --warmup     seconds of load before a fault, plus up to ten at random           (35)
           --writers    clients that commit all the time, on the route of the contender's users  (16)

@@ -8,24 +8,35 @@ namespace PgCluster.Client;
 // Each request becomes an operation with its plan. Nothing changes before that is run.
 internal sealed partial class ClusterConnection
 {
-    public async Task<IOperation> PrepareAsync(FailoverRequest request, CancellationToken cancellationToken) => await PlanAsync(
-        cluster => FailoverOperation.For(
-            cluster, request with { Target = request.Target is { } target ? Named(target) : null },
-            CertificateNames.Read(_file.Tls.CertFile)),
-        needs: null, cancellationToken);
+    public async Task<IOperation> PrepareAsync(FailoverRequest request, CancellationToken cancellationToken)
+    {
+        var failover = await PlanAsync(
+            cluster => FailoverOperation.For(
+                cluster, request with { Target = request.Target is { } target ? Named(target) : null },
+                CertificateNames.Read(_file.Tls.CertFile)),
+            needs: null, cancellationToken);
+        return DelegatedOperation.Of(failover, order => order with { Failover = request });
+    }
 
     public async Task<IOperation<RepairPlan>> PrepareAsync(RepairRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new RepairOperation(cluster, request with { Node = Named(request.Node) }),
         needs: null, cancellationToken);
 
-    public async Task<IOperation> PrepareAsync(RestartRequest request, CancellationToken cancellationToken) => await PlanAsync(
-        cluster => new RestartOperation(cluster, request with { Nodes = request.Nodes?.Select(Named).ToArray() }),
-        needs: (ManagerCapability.ServerControl, "restarting PostgreSQL"), cancellationToken);
+    public async Task<IOperation> PrepareAsync(RestartRequest request, CancellationToken cancellationToken)
+    {
+        RestartRequest Resolved() => request with { Nodes = request.Nodes?.Select(Named).ToArray() };
+        var restart = await PlanAsync(
+            cluster => new RestartOperation(cluster, Resolved()),
+            needs: (ManagerCapability.ServerControl, "restarting PostgreSQL"), cancellationToken);
+        return DelegatedOperation.Of(restart, order => order with { Restart = Resolved() });
+    }
 
-    public async Task<IOperation<NodeSuspension?>> PrepareAsync(NodeSuspensionRequest request, CancellationToken cancellationToken) =>
-        await PlanAsync(
-            cluster => new NodeSuspensionOperation(cluster, request with { Node = Named(request.Node) }),
-            needs: null, cancellationToken);
+    public async Task<IOperation<NodeSuspension?>> PrepareAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
+    {
+        NodeSuspensionRequest Resolved() => request with { Node = Named(request.Node) };
+        var suspension = await PlanAsync(cluster => new NodeSuspensionOperation(cluster, Resolved()), needs: null, cancellationToken);
+        return DelegatedOperation.Of(suspension, order => order with { Suspension = Resolved() });
+    }
 
     public async Task<IOperation> PrepareAsync(DaemonUpgradeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new DaemonUpgradeOperation(cluster, request),
@@ -46,6 +57,41 @@ internal sealed partial class ClusterConnection
     public async Task<IOperation> PrepareAsync(RemoveNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new RemoveNodeOperation(cluster, _file, request with { Name = Named(request.Name) }),
         needs: (ManagerCapability.Membership, "removing a node"), cancellationToken);
+
+    /// <summary>Waits for an operation that an agent runs, and returns its report; null if no id is given and none is running.</summary>
+    /// <param name="id">The id of the operation, which may have finished; null for the running one.</param>
+    /// <param name="observe">Creates the observer of the steps.</param>
+    /// <param name="cancellationToken">Ends the wait, not the operation.</param>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: the id is unknown. <see cref="Reason.LockHeld"/>: the running operation cannot be watched.
+    /// </exception>
+    public async Task<OperationReport?> WaitForOperationAsync(
+        string? id, Func<OperationPlan, IOperationObserver> observe, CancellationToken cancellationToken)
+    {
+        var cluster = (await _sites.NowAsync(cancellationToken)).Scope;
+        if (await OperationWatch.FindAsync(cluster, id, cancellationToken) is { } watch)
+        {
+            return (await watch.FollowAsync(observe(watch.Plan), CancellationToken.None, cancellationToken)).Report;
+        }
+
+        if (id is not null)
+        {
+            return OperationHistory.FromJson((await _store.GetAsync(StoreKeys.History + id, cancellationToken))?.Value ?? "")
+                ?? throw new PgClusterException(
+                    Reason.InvalidArgument, $"operation {id} is neither in the history nor running in an agent that responds")
+                {
+                    Target = id,
+                    Remedy = "check the id with Get-PgClusterHistory, and the agents with Get-PgClusterNode",
+                };
+        }
+
+        return await _store.GetLockAsync(new StoreKeys(cluster.Config.Etcd.PrimaryKey).Lock, cancellationToken) is null
+            ? null
+            : throw new PgClusterException(Reason.LockHeld, "an operation holds the cluster lock, but no agent that responds is running it")
+            {
+                Remedy = "run Get-PgCluster to see who holds the lock",
+            };
+    }
 
     /// <summary>True once the cluster has been created or adopted.</summary>
     public async Task<bool> IsInitializedAsync(CancellationToken cancellationToken) =>

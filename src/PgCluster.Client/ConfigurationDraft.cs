@@ -74,13 +74,27 @@ internal sealed record ConfigurationDraft
         var config = loaded.Config;
 
         // The option's default is manual, which existing files rely on. A new cluster gets quorum commit where it can have it.
-        if (loaded.Origins["synchronous.mode"].Source == ConfigSource.Default && config.Manager.Has(ManagerCapability.ReplicationControl)
+        if (IsDefault("synchronous.mode") && config.Manager.Has(ManagerCapability.ReplicationControl)
             && Math.Min(nodes.Length, config.Roles.Voters) > config.Synchronous.Standbys)
         {
             config = config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Availability } };
         }
 
+        if (config.Manager.Has(ManagerCapability.ServerControl))
+        {
+            config = config with
+            {
+                Leader = config.Leader with
+                {
+                    Failsafe = (IsDefault("leader.failsafe") ? LeaderConfig.OfNewCluster : config.Leader).Failsafe,
+                    StandbyLease = (IsDefault("leader.standby_lease") ? LeaderConfig.OfNewCluster : config.Leader).StandbyLease,
+                },
+            };
+        }
+
         return ConfigRenderer.Render(config, comments: true);
+
+        bool IsDefault(string option) => loaded.Origins[option].Source == ConfigSource.Default;
     }
 
     private static string Address(string host, int port) => TomlText.Quote(new HostPort(host, port).ToString());

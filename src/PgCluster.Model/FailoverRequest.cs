@@ -31,7 +31,7 @@ public sealed record FailoverRequest
 /// <summary>How a failover treats sessions that would block the pause of a pooler.</summary>
 public enum BlockerPolicy
 {
-    /// <summary>Start the pause and wait for the sessions, up to the pause timeout.</summary>
+    /// <summary>Wait for the sessions while other clients are served, up to failover.blocker_timeout.</summary>
     Wait = 0,
 
     /// <summary>Refuse the failover before any pooler is paused.</summary>

@@ -49,4 +49,5 @@ internal static class StepNames
     public const string Route = "route";
     public const string Stop = "stop";
     public const string Track = "track";
+    public const string Wait = "wait";
 }

@@ -16,8 +16,12 @@ public sealed class OperationTimeline(OperationReport report)
     /// <summary>The span of the pause. Null also for the drain of a node, whose pause lies inside a single step.</summary>
     internal (double From, double To)? Pause =>
         report.PausedSeconds is { } seconds && (IsDatabaseMove ? Find(StepNames.Stop, StepNames.Fence) : Find(StepNames.Pause)) is { } first
-            ? (first.StartedSeconds, first.StartedSeconds + seconds)
+            && Math.Max(first.StartedSeconds, IsDatabaseMove ? 0 : ResumedAt - seconds) is var from
+            ? (from, from + seconds)
             : null;
+
+    // The pause step includes the attempts that were given up, so the span is measured back from its end.
+    private double ResumedAt => Find(StepNames.Resume) is { } resume ? End(resume) : 0;
 
     internal StepReport? PointOfNoReturn => report.Outcome == OperationOutcome.RolledBack ? null : Find(StepNames.Promote, StepNames.Flip);
 

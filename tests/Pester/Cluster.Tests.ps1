@@ -401,7 +401,7 @@ Describe 'A failover' -Tag Cluster {
 
 Describe 'A failover that does not go through' -Tag Cluster {
     BeforeAll {
-        $impatient = Connect-PgCluster $playground.ConfigFile -Option @{ 'failover.pause_timeout' = '1s'; 'failover.blocker_age' = '100ms' }
+        $impatient = Connect-PgCluster $playground.ConfigFile -Option @{ 'failover.blocker_timeout' = '1s'; 'failover.blocker_age' = '100ms' }
     }
 
     BeforeEach {
@@ -422,7 +422,8 @@ Describe 'A failover that does not go through' -Tag Cluster {
         $report = Invoke-PgFailover -Connection $impatient -Confirm:$false -ErrorAction SilentlyContinue -ErrorVariable failure
         $report.Outcome | Should -Be 'RolledBack'
         $report.ErrorReason | Should -Be 'PauseTimeout'
-        @($report.Steps | Where-Object Phase -EQ 'Undo').Count | Should -BeGreaterThan 0
+        $report.Error | Should -Match 'pid [0-9]+ of app'
+        (Wait-PgOperation $report.Id).Error | Should -Be $report.Error
         $failure[0].FullyQualifiedErrorId | Should -Be 'PauseTimeout,PgCluster.Commands.InvokePgFailoverCommand'
         $failure[0].TargetObject.Id | Should -Be $report.Id
         $failure[0].ErrorDetails.RecommendedAction | Should -Match 'BlockerPolicy'

@@ -68,6 +68,7 @@ BeforeDiscovery {
             'SourceUri', 'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify'
         'Update-PgDaemon'       = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeoutSec', 'Name', 'Reason', 'WhatIf'
         'Wait-PgClusterNode'    = 'ConfigFile', 'Connection', 'For', 'Name', 'Timeout'
+        'Wait-PgOperation'      = 'ConfigFile', 'Connection', 'Id'
         'Watch-PgCluster'       = 'ConfigFile', 'Connection'
         'Watch-PgPrimary'       = 'ConfigFile', 'Connection'
     }

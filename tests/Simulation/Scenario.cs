@@ -26,6 +26,7 @@ internal sealed class Scenario
         _faults = [.. Catalogue.Where(f => f.Applies(_cluster.Setup))];
         _cluster.Ledger.PrimaryOpened += OnPrimaryOpened;
         _cluster.Ledger.CannotKnow = HasNoWitness;
+        _cluster.Operator.RunsLocally = regression is null && Dice.Chance(0.25);
     }
 
     private static IReadOnlyList<Fault> Catalogue { get; } =
@@ -46,8 +47,8 @@ internal sealed class Scenario
         _cluster.Boot();
         await _liveness.VerifyAsync();
 
-        // The leader puts a standby on its list when that has streamed for five seconds.
-        await _world.Outside.After(Seconds(9));
+        // The leader puts a standby on its list when that has streamed for five seconds, and then drops the empty list from its record.
+        await _world.Outside.After(Seconds(12));
         _world.Outside.Serve(_snapshots.RunAsync);
         if (_regression is not null)
         {

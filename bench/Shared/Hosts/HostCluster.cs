@@ -173,7 +173,8 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
             {
                 Add(
                     "agent-" + pooler.Node, host, _agent.Program,
-                    [.. _agent.First, "supervise", "--config-file", ConfigFile, "--node", pooler.Node], environment, Niceness);
+                    [.. _agent.First, "supervise", "--config-file", ConfigFile, "--node", pooler.Node], environment, Niceness,
+                    Options.AgentRestartDelay);
             }
 
             Add(

@@ -184,10 +184,10 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
     /// <summary>A program that runs as PostgreSQL's account on a host, whenever that has power.</summary>
     protected void Add(
         string name, NamespaceHost host, string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment,
-        int niceness = 0) =>
+        int niceness = 0, double? restartDelay = null) =>
         _units.Add(new HostUnit(
             name, host, new ProgramCommand(program, arguments) { Account = Account, Environment = environment, Niceness = niceness },
-            options.RestartDelay, Log(name)));
+            restartDelay ?? options.RestartDelay, Log(name)));
 
     protected string Log(string name) => Path.Combine(LogDirectory, name + ".log");
 

@@ -3,11 +3,21 @@ namespace PgCluster.Bench.Hosts;
 /// <summary>What a cluster on hosts is to be.</summary>
 internal sealed record HostedClusterOptions
 {
+    /// <summary>The settings of the leader lease that are written for a new cluster.</summary>
+    public static IReadOnlyDictionary<string, string> OfNewCluster { get; } = new Dictionary<string, string>
+    {
+        ["leader.failsafe"] = "true",
+        ["leader.standby_lease"] = DurationText.Format(Engine.Configuration.LeaderConfig.OfNewCluster.StandbyLease),
+    };
+
     /// <summary>The executable pgcluster; null for the one built with this.</summary>
     public string? Agent { get; init; }
 
     /// <summary>Seconds until a host starts a program again that ended.</summary>
     public double RestartDelay { get; init; } = 1;
+
+    /// <summary>The same for an agent, whose unit has a fifth of the other units' RestartSec.</summary>
+    public double AgentRestartDelay => RestartDelay / 5;
 
     /// <summary>Size of each host's disk.</summary>
     public int DiskMegabytes { get; init; } = 1536;

@@ -221,8 +221,9 @@ internal sealed class EtcdLease : IStoreLease
     private TimeSpan Patience(int failures)
     {
         var length = _client.Options.TryTimeout * Math.Pow(2, Math.Min(failures / _client.Endpoints.Count, 16));
-        var most = _timeToLive / 3;
-        return length < most ? length : most;
+
+        // On a busy host the answer takes longer than a try's timeout, and must not be thrown away.
+        return TimeSpan.FromTicks(Math.Clamp(length.Ticks, _timeToLive.Ticks / 10, _timeToLive.Ticks / 3));
     }
 
     /// <summary>One stream to one member; given up with the first answer that does not come.</summary>

@@ -64,7 +64,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         // A deadline without a running software watchdog is left over from before a reboot.
         if (!_file.Guard.IsRunning)
         {
-            _file.Deadline = 0;
+            (_file.Deadline, _file.FreezeDeadline) = (0, 0);
         }
 
         AdoptLegacyGuard();
@@ -82,11 +82,16 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         _file.WatchdogDevice = mode == WatchdogMode.Off ? "" : device;
     }
 
+    /// <summary>True to replace a software watchdog of an older version, which cannot freeze the server.</summary>
+    public bool MustFreeze { get; set; }
+
     public bool IsArmed => _file.Deadline > 0;
+
+    public bool CanFreeze => _file.Guard is { IsRunning: true } running && running.Pid == _file.FreezerPid;
 
     public async Task EnsureAsync(CancellationToken cancellationToken)
     {
-        if (!_file.Guard.IsRunning)
+        if (!_file.Guard.IsRunning || (MustFreeze && !CanFreeze))
         {
             await StartAsync(cancellationToken);
         }
@@ -105,8 +110,9 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         }
     }
 
-    public void Arm(TimeSpan fromNow) =>
-        _file.Deadline = BootClock.NowNanoseconds + Math.Max(1, (long)(fromNow.TotalSeconds * 1_000_000_000));
+    public void Arm(TimeSpan fromNow) => _file.Deadline = DeadlineIn(fromNow);
+
+    public void FreezeAfter(TimeSpan? fromNow) => _file.FreezeDeadline = fromNow is { } left ? DeadlineIn(left) : 0;
 
     public void Disarm() => _file.Deadline = 0;
 
@@ -118,6 +124,9 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         _gate.Dispose();
     }
 
+    private static long DeadlineIn(TimeSpan fromNow) =>
+        BootClock.NowNanoseconds + Math.Max(1, (long)(fromNow.TotalSeconds * 1_000_000_000));
+
     private async Task StartAsync(CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken);
@@ -125,7 +134,16 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         {
             if (_file.Guard.IsRunning || AdoptLegacyGuard())
             {
-                return;
+                if (!MustFreeze || CanFreeze)
+                {
+                    return;
+                }
+
+                // A software watchdog exits, and closes the watchdog device, when the file no longer names it. Its deadline stays.
+                var outdated = _file.Guard;
+                _file.Guard = default;
+                await outdated.WaitForExitAsync(_time, cancellationToken).WaitAsync(StartTimeout, _time, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             var command = new ProgramCommand(_command[0], [.. _command.Skip(1), _dataDirectory])

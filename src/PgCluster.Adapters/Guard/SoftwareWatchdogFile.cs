@@ -19,6 +19,9 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     private const int WatchdogMarginAt = 32;
     private const int WatchdogLimitAt = 40;
     private const int WatchdogDeviceAt = 64;
+    private const int FreezeDeadlineAt = 512;
+    private const int FreezerPidAt = 520;
+    private const int IsFrozenAt = 528;
     private const int LongestDevice = 255;
 
     private readonly MemoryMappedFile _file;
@@ -35,6 +38,27 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     {
         get => _view.ReadInt64(DeadlineAt);
         set => _view.Write(DeadlineAt, value);
+    }
+
+    /// <summary>The <see cref="BootClock"/> time, in nanoseconds, from which the server is frozen; 0 for never.</summary>
+    internal long FreezeDeadline
+    {
+        get => _view.ReadInt64(FreezeDeadlineAt);
+        set => _view.Write(FreezeDeadlineAt, value);
+    }
+
+    /// <summary>The pid of the last software watchdog that obeys <see cref="FreezeDeadline"/>. Older versions leave it unset.</summary>
+    internal int FreezerPid
+    {
+        get => _view.ReadInt32(FreezerPidAt);
+        set => _view.Write(FreezerPidAt, value);
+    }
+
+    /// <summary>True while the server may be frozen. It is in the file so that the next software watchdog can let it continue.</summary>
+    internal bool IsFrozen
+    {
+        get => _view.ReadBoolean(IsFrozenAt);
+        set => _view.Write(IsFrozenAt, value);
     }
 
     /// <summary>The state of the watchdog device, as reported by the software watchdog.</summary>

@@ -36,7 +36,8 @@ internal static class SoftwareWatchdogLoop
         }
 
         using var watchdog = new WatchdogFeed(new LinuxWatchdog(), log);
-        file.Guard = self;
+        var freeze = new ServerFreeze(file, dataDirectory, log, time);
+        (file.FreezerPid, file.Guard) = (self.Pid, self);
         while (file.Guard == self && Directory.Exists(dataDirectory))
         {
             watchdog.Turn(file, BootClock.NowNanoseconds);
@@ -60,13 +61,14 @@ internal static class SoftwareWatchdogLoop
 
                 if (file.Deadline == deadline)
                 {
-                    file.Deadline = 0;
+                    (file.Deadline, file.FreezeDeadline) = (0, 0);
                 }
 
                 continue;
             }
 
-            BootClock.Sleep(deadline > 0 && left < LongestSleep ? left : LongestSleep);
+            TimeSpan?[] waits = [LongestSleep, deadline > 0 ? left : null, freeze.Turn()];
+            BootClock.Sleep(waits.Min()!.Value);
         }
     }
 

@@ -19,6 +19,10 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     public INodeAgent Node(string name) => new GrpcNodeAgent(name, new NodeAgent.NodeAgentClient(Agent(name)));
 
+    public ILeaseGrantor Grantor(string name) => new GrpcLeaseGrantor(new LeaseGrantor.LeaseGrantorClient(Agent(name)));
+
+    public IOperationHost Operations(string name) => new GrpcOperationHost(name, new OperationHost.OperationHostClient(Agent(name)));
+
     public IPoolerAgent Pooler(string name, string keeper)
     {
         var (peer, who) = (At(keeper), $"the controller of pooler {name}");
@@ -56,6 +60,25 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         {
             cancellationToken.ThrowIfCancellationRequested();
             return false;
+        }
+    }
+
+    public async Task<bool> HostAnswersAsync(string node, CancellationToken cancellationToken)
+    {
+        if (config.Nodes.FirstOrDefault(n => n.Name == node)?.Agent is not { } agent)
+        {
+            return false;
+        }
+
+        using var client = new TcpClient();
+        try
+        {
+            await client.ConnectAsync(agent.Host, agent.Port, cancellationToken);
+            return true;
+        }
+        catch (SocketException e)
+        {
+            return e.SocketErrorCode == SocketError.ConnectionRefused;
         }
     }
 

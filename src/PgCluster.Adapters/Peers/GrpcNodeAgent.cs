@@ -72,9 +72,17 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         agent.RestartPrimaryAsync(
             new RestartPrimaryRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
 
-    public async Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) =>
-        new((await agent.WaitForReplayAsync(
-            new WaitForReplayRequest { Lsn = lsn.Value }, cancellationToken: cancellationToken)).ReplayedLsn);
+    public async Task<Lsn> WaitForReplayAsync(OperationToken? operation, Lsn lsn, CancellationToken cancellationToken)
+    {
+        var request = new WaitForReplayRequest { Operation = operation is null ? null : PeerMessages.ToWire(operation), Lsn = lsn.Value };
+        return new((await agent.WaitForReplayAsync(request, cancellationToken: cancellationToken)).ReplayedLsn);
+    }
+
+    public async Task<long?> PrewarmAsync(OperationToken operation, string source, CancellationToken cancellationToken)
+    {
+        var request = new PrewarmRequest { Operation = PeerMessages.ToWire(operation), Source = source };
+        return await agent.PrewarmAsync(request, cancellationToken: cancellationToken) is { HasPages: true } answer ? answer.Pages : null;
+    }
 
     public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
     {

@@ -13,6 +13,12 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) =>
         OrPgcmAsync(true, () => GetOursAsync(cancellationToken), p => Task.FromResult(p.Describe()));
 
+    public async Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken)
+    {
+        var answer = await keeper.GetBusyServersAsync(new() { Pooler = pooler }, cancellationToken: cancellationToken);
+        return [.. answer.Servers.Select(server => new BusyServer(server.Pid, server.SessionPooled))];
+    }
+
     public Task<PgCluster.PauseLease> PauseAsync(
         string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) => OrPgcmAsync(
             false, () => PauseOursAsync(leaseId, holder, timeout, expiry, cancellationToken),

@@ -26,6 +26,17 @@ internal static class ConsoleRows
             result.Text(row, "database") ?? "", result.Text(row, "addr") ?? "", result.Number(row, "port"),
             result.Text(row, "state") is "active" or "new", result.Text(row, "link") ?? ""))];
 
+    /// <summary>The pools in SHOW POOLS whose effective pool_mode is session.</summary>
+    public static HashSet<(string? Database, string? User)> SessionPools(QueryResult pools) =>
+        [.. Rows(pools).Where(row => pools.Text(row, "pool_mode") == "session").Select(row => PoolOf(pools, row))];
+
+    /// <summary>The connections in SHOW SERVERS that are linked to a client.</summary>
+    public static List<BusyServer> BusyServers(QueryResult servers, HashSet<(string? Database, string? User)> sessionPools) =>
+    [
+        .. Rows(servers).Where(row => servers.Text(row, "state") == "active")
+            .Select(row => new BusyServer(servers.Number(row, "remote_pid"), sessionPools.Contains(PoolOf(servers, row))))
+    ];
+
     /// <summary>SHOW CLIENTS: maps each client's ptr, which is the link column of SHOW SERVERS, to its id for KILL_CLIENT.</summary>
     public static Dictionary<string, string> ClientIds(QueryResult clients) =>
         Rows(clients).Where(row => clients.Text(row, "ptr") is { Length: > 0 })
@@ -106,6 +117,9 @@ internal static class ConsoleRows
         double? Number(string key) =>
             double.TryParse(setup.Setting(key), NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : null;
     }
+
+    private static (string? Database, string? User) PoolOf(QueryResult result, int row) =>
+        (result.Text(row, "database"), result.Text(row, "user"));
 
     private static IEnumerable<int> Rows(QueryResult result) => Enumerable.Range(0, result.RowCount);
 }

@@ -65,6 +65,12 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
     public async Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
         await QueryAndReadAsync("SHOW SERVERS", static (result, _) => ConsoleRows.Servers(result), cancellationToken);
 
+    public async Task<IReadOnlyList<BusyServer>> ShowBusyServersAsync(CancellationToken cancellationToken)
+    {
+        var pools = await QueryAndReadAsync("SHOW POOLS", static (result, _) => ConsoleRows.SessionPools(result), cancellationToken);
+        return await QueryAndReadAsync("SHOW SERVERS", (result, _) => ConsoleRows.BusyServers(result, pools), cancellationToken);
+    }
+
     public async Task<IReadOnlyList<PoolerServer>> KillClientsAsync(
         IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => await UseAsync(
             "KILL_CLIENT",

@@ -14,6 +14,10 @@ internal sealed class PostmasterProcess(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, ServerArchive archive,
     ServerLeftovers leftovers) : IServerProcess
 {
+    // A former primary must not replay the WAL of another timeline before the agent has compared it with its own.
+    private static readonly string[] WithoutUpstream =
+        ["-c", "primary_conninfo=", "-c", "restore_command=", "-c", "recovery_target_timeline=current"];
+
     // A start lets go under it: what is taken meanwhile is of a postmaster that runs, and so not in the way of a new one.
     private readonly Lock _holding = new();
     private ListenerHold? _hold;
@@ -24,6 +28,17 @@ internal sealed class PostmasterProcess(
 
         // Not by way of the runtime, which tells a parent only after it has reaped the child: each moment counts here.
         tracker.Find() is { } postmaster ? postmaster.WaitForExitAsync(server.Time, cancellationToken) : Task.CompletedTask;
+
+    public async Task<bool> WaitForBackendCrashAsync(CancellationToken cancellationToken)
+    {
+        if (tracker.Find() is not { } postmaster || ProcessTree.ChildrenTitled(postmaster.Pid, "checkpointer") is not [var child, ..])
+        {
+            return false;
+        }
+
+        await child.WaitForExitAsync(server.Time, cancellationToken);
+        return true;
+    }
 
     public IDisposable HoldListeners()
     {
@@ -56,6 +71,15 @@ internal sealed class PostmasterProcess(
         if (isNew)
         {
             PostgresLog.Started(server.Logger, server.Options.NodeName, postmaster.Pid, server.ElapsedMs(began));
+        }
+    }
+
+    public async Task StartReadOnlyAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        if (tracker.Find() is null && server.Mark.IsSet)
+        {
+            await Spawn_NeedsGateAsync(null, readOnly: true, cancellationToken);
         }
     }
 
@@ -118,7 +142,7 @@ internal sealed class PostmasterProcess(
     {
         using var gate = await server.EnterGateAsync(cancellationToken);
         return tracker.Find() is { } running ? (running, false)
-            : (await Spawn_NeedsGateAsync(fallback, cancellationToken), true);
+            : (await Spawn_NeedsGateAsync(fallback, readOnly: false, cancellationToken), true);
     }
 
     internal async Task WaitUntilAcceptingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
@@ -165,7 +189,7 @@ internal sealed class PostmasterProcess(
         }
     }
 
-    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(string[]? fallback, CancellationToken cancellationToken)
+    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(string[]? fallback, bool readOnly, CancellationToken cancellationToken)
     {
         if (server.Rewinding().Phase is { } phase and not RewindPhase.None)
         {
@@ -176,7 +200,11 @@ internal sealed class PostmasterProcess(
 
         LetGoOfListeners();
         await leftovers.ClearAsync(cancellationToken);
-        server.Mark.Remove();
+        if (!readOnly)
+        {
+            server.Mark.Remove();
+        }
+
         server.SkippedTimelines.RemoveUnused();
         if (File.Exists(server.InData(ServerInstance.StandbySignal)))
         {
@@ -195,7 +223,7 @@ internal sealed class PostmasterProcess(
         var process = await DetachedProcess.StartAsync(
             new ProgramCommand(
                 Path.Combine(server.FindBinDirectory(), "postgres"),
-                ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments])
+                ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments, .. readOnly ? WithoutUpstream : []])
             {
                 Account = server.Owner,
                 WorkingDirectory = "/",

@@ -3,14 +3,29 @@ using System.Text.Json;
 using Npgsql;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Runs the statements of operations on the local server.</summary>
 internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServerQueries
 {
-    public Task CheckpointAsync(CancellationToken cancellationToken) =>
-        db.RunAsync("CHECKPOINT", cancellationToken, Timeout.InfiniteTimeSpan);
+    // A standby that reconnects receives the current segment again from its start, and synchronous commits wait for that. With an archive,
+    // the shutdown switches the segment anyway.
+    private const string SwitchWal = """
+        SELECT CASE WHEN pg_is_in_recovery() OR current_setting('archive_mode') <> 'off'
+            OR NOT has_function_privilege('pg_switch_wal()', 'EXECUTE') THEN NULL
+          WHEN (pg_walfile_name_offset(pg_current_wal_lsn())).file_offset > 2 * 1024 * 1024 THEN pg_switch_wal()::text END
+        """;
+
+    public Task<long?> PrewarmAsync(UpstreamAddress source, CancellationToken cancellationToken) =>
+        new BufferPrewarm(server, db, source).RunAsync(cancellationToken);
+
+    public async Task CheckpointAsync(CancellationToken cancellationToken)
+    {
+        await db.RunAsync("CHECKPOINT", cancellationToken, Timeout.InfiniteTimeSpan);
+        await db.RunAsync(SwitchWal, cancellationToken, Timeout.InfiniteTimeSpan);
+    }
 
     public async Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken)
     {

@@ -117,6 +117,22 @@ internal sealed class ServerReplication(
         }
     }
 
+    public async Task EndReplayConflictsAsync(bool terminate, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using var connection = await db.OpenAsync(cancellationToken);
+            if (await ReplayConflict.EndAsync(connection, terminate, cancellationToken) is { Ended: > 0 } conflict)
+            {
+                PostgresLog.ConflictsEnded(server.Logger, server.Options.NodeName, conflict.Ended, conflict.Replayed.ToString());
+            }
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
+        {
+            throw server.Unavailable("could not cancel the queries that block its replay", e);
+        }
+    }
+
     /// <summary><see cref="FollowAsync"/> without the start of a server that does not run.</summary>
     /// <param name="upstream">Where it is to stream from.</param>
     internal async Task PrepareStandbyAsync(UpstreamAddress upstream, CancellationToken cancellationToken)

@@ -17,9 +17,22 @@ internal static class StaleLockFiles
         var stale = directories.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
             .Select(directory =>
                 Path.Combine(dataDirectory, directory.Trim('"'), string.Create(CultureInfo.InvariantCulture, $".s.PGSQL.{port}.lock")))
-            .Where(file => File.Exists(file) && IsStale(File.ReadAllText(file), dataDirectory)).ToList();
+            .Where(file => Read(file) is { } text && IsStale(text, dataDirectory)).ToList();
         stale.ForEach(File.Delete);
         return stale;
+    }
+
+    // A server that is exiting removes its file at any moment.
+    private static string? Read(string file)
+    {
+        try
+        {
+            return File.ReadAllText(file);
+        }
+        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
+        }
     }
 
     // The second line names the data directory. The file of another one may belong to a server in another container.

@@ -54,6 +54,7 @@ internal static class CommandTree
             FailoverCommand.Create(),
             RestartCommand.Create(),
             RepairCommand.Create(),
+            AttachCommand.Create(),
             MaintenanceCommand.Create(),
             SuspendCommand.Create(),
             SuspendCommand.CreateResume(),

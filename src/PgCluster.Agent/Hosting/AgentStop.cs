@@ -25,6 +25,7 @@ internal sealed partial class AgentStop(
     /// <summary>The part that needs the agent's loop and listeners.</summary>
     public async Task HandOverAsync(CancellationToken cancellationToken)
     {
+        node.RetireStandbyLease();
         var cause = node.Shutdown.IsServerManaged ? await FindCauseAsync(cancellationToken) : StopCause.AgentOnly;
         if (cause == StopCause.AgentOnly || (cause == StopCause.UnitStop && node.IsClusterSuspended))
         {

@@ -79,20 +79,24 @@ internal sealed partial class NativeNodeHost(
         var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
         var handover = new DrainOnStop(self.Name, cluster, logs.CreateLogger<DrainOnStop>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
-        var listening = services.ListenAsync(node, new FailoverMigration(cluster), loaded);
+        var operations = new OperationHost(cluster);
+        var listening = services.ListenAsync(
+            node, new FailoverMigration(cluster), loaded, Protos.V1.LeaseGrantor.BindService(new LeaseGrantorService(node.Grantor)),
+            Protos.V1.OperationHost.BindService(new OperationHostService(operations)));
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
         await services.InheritAsync(cancellationToken);
         node.ContinueFrom(parts.Memory);
 
         using var stop = new CancellationTokenSource();
-        var working = services.RunAsync(node, attempt, stop, handover.EndAsync);
+        var working = services.RunAsync(node, attempt, stop, handover.EndAsync, operations.UntilIdleAsync);
         var changed = membership.Changed.ContinueWith(
             _ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
-        var ending = StopWhenAskedAsync(agentStop, stop, cancellationToken);
+        var ending = StopWhenAskedAsync(agentStop, operations, stop, cancellationToken);
         await working.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await stop.CancelAsync();
         await Task.WhenAll(ending, membership.Changed.IsCompleted ? changed : Task.CompletedTask)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await operations.CloseAsync();
         await agentStop.StopServerAsync();
         await working;
         parts.Memory = node.Memory;
@@ -113,7 +117,8 @@ internal sealed partial class NativeNodeHost(
     }
 
     /// <summary>Ends the work when the process is asked to: after its handover, which needs the agent at work.</summary>
-    private static async Task StopWhenAskedAsync(AgentStop agentStop, CancellationTokenSource stop, CancellationToken asked)
+    private static async Task StopWhenAskedAsync(
+        AgentStop agentStop, OperationHost operations, CancellationTokenSource stop, CancellationToken asked)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(asked, stop.Token);
         await Task.Delay(Timeout.InfiniteTimeSpan, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -121,6 +126,7 @@ internal sealed partial class NativeNodeHost(
         {
             try
             {
+                await operations.CloseAsync();
                 await agentStop.HandOverAsync(stop.Token);
             }
             finally

@@ -77,13 +77,16 @@ internal sealed class NodeServices(
     }
 
     /// <summary>Works until a successor asks for the work or <paramref name="stop"/> is cancelled, as it always is afterwards.</summary>
+    /// <param name="untilIdle">Waits for further work that a handoff must not interrupt.</param>
     public async Task RunAsync(
-        AgentLoop node, HandoffAttempt attempt, CancellationTokenSource stop, Func<CancellationToken, Task>? beside = null)
+        AgentLoop node, HandoffAttempt attempt, CancellationTokenSource stop, Func<CancellationToken, Task>? beside = null,
+        Func<Task>? untilIdle = null)
     {
         Array.ForEach(Listeners, l => l.Open());
         handoff.Orders.DrainAsync = deadline => Task.WhenAll(Listeners.Select(l => l.UntilUnusedAsync(deadline)));
         handoff.UntilAtRest = async token =>
         {
+            await (untilIdle?.Invoke() ?? Task.CompletedTask).WaitAsync(token);
             await node.WaitUntilIdleAsync(token);
             await Task.WhenAll(Listeners.Select(l => l.WaitUntilIdleAsync(token)));
         };

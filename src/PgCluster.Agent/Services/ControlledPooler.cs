@@ -46,6 +46,9 @@ internal sealed class ControlledPooler : IAsyncDisposable
 
     public Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
 
+    public Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken) =>
+        _console.ShowBusyServersAsync(cancellationToken);
+
     public Task PreparePauseAsync(CancellationToken cancellationToken) => _console.PreparePauseAsync(cancellationToken);
 
     /// <summary>

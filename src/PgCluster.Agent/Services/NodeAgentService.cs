@@ -81,10 +81,16 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
         return new();
     }
 
-    public override async Task<WaitForReplayResponse> WaitForReplay(WaitForReplayRequest request, ServerCallContext context) => new()
+    public override async Task<WaitForReplayResponse> WaitForReplay(WaitForReplayRequest request, ServerCallContext context)
     {
-        ReplayedLsn = (await node.WaitForReplayAsync(new Lsn(request.Lsn), context.CancellationToken)).Value,
-    };
+        var operation = request.Operation is null ? null : PeerMessages.FromWire(request.Operation);
+        return new() { ReplayedLsn = (await node.WaitForReplayAsync(operation, new Lsn(request.Lsn), context.CancellationToken)).Value };
+    }
+
+    public override async Task<PrewarmResponse> Prewarm(PrewarmRequest request, ServerCallContext context) =>
+        await node.PrewarmAsync(PeerMessages.FromWire(request.Operation), request.Source, context.CancellationToken) is { } pages
+            ? new() { Pages = pages }
+            : new();
 
     public override async Task<PromoteResponse> Promote(PromoteRequest request, ServerCallContext context)
     {

@@ -15,6 +15,12 @@ internal sealed class PoolerKeeperService(IReadOnlyList<ControlledPooler> pooler
         PoolerJson = PoolerRegistration.ToJson(await Find(request.Pooler).ProbeAsync(context.CancellationToken)),
     };
 
+    public override async Task<GetBusyServersResponse> GetBusyServers(GetPoolerRequest request, ServerCallContext context)
+    {
+        var servers = await Find(request.Pooler).GetBusyServersAsync(context.CancellationToken);
+        return new() { Servers = { servers.Select(s => new BusyServerConnection { Pid = s.Pid, SessionPooled = s.IsSessionPooled }) } };
+    }
+
     public override async Task<PausePoolerResponse> Pause(PausePoolerRequest request, ServerCallContext context)
     {
         var pooler = Find(request.Pooler);

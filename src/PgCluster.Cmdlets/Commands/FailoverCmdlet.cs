@@ -32,9 +32,9 @@ public abstract class FailoverCmdlet : ClusterCmdlet
     public SwitchParameter AllowDataLoss { get; set; }
 
     /// <summary>
-    /// How to handle sessions whose open transactions would delay the pause of a pooler. <c>Wait</c> waits for them for up to
-    /// <c>failover.pause_timeout</c>. <c>Abort</c> refuses the failover before any pooler is paused. <c>Terminate</c> terminates them after
-    /// half of <c>failover.pause_timeout</c>.
+    /// How to handle sessions that would block the pause of a pooler: long transactions, and the clients of a session pool. <c>Wait</c>
+    /// waits for them for up to <c>failover.blocker_timeout</c>, while other clients are served. <c>Abort</c> refuses the failover.
+    /// <c>Terminate</c> terminates them after half of <c>failover.pause_timeout</c>.
     /// </summary>
     [Parameter]
     public BlockerPolicy BlockerPolicy { get; set; }

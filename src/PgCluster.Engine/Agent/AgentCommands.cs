@@ -7,6 +7,11 @@ namespace PgCluster.Engine.Agent;
 /// <summary>The agent commands that are the same under every cluster manager.</summary>
 internal abstract class AgentCommands : ICommonNodeAgent
 {
+    private static readonly TimeSpan ConflictInterval = TimeSpan.FromMilliseconds(100);
+
+    // A session that is waiting for its client to read does not notice a cancellation.
+    private static readonly TimeSpan CancelGrace = TimeSpan.FromSeconds(1);
+
     private readonly AgentContext _node;
 
     private protected AgentCommands(AgentContext node) => _node = node;
@@ -42,8 +47,24 @@ internal abstract class AgentCommands : ICommonNodeAgent
         await _node.Server.Queries.CheckpointAsync(cancellationToken);
     }
 
-    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) =>
-        _node.Server.Replication.WaitForReplayAsync(lsn, cancellationToken);
+    public async Task<Lsn> WaitForReplayAsync(OperationToken? operation, Lsn lsn, CancellationToken cancellationToken)
+    {
+        var replay = _node.Server.Replication.WaitForReplayAsync(lsn, cancellationToken);
+        var began = _node.Time.GetTimestamp();
+        while (operation is not null && await Task.WhenAny(replay, Task.Delay(ConflictInterval, _node.Time, cancellationToken)) != replay)
+        {
+            await VerifyAsync(operation, cancellationToken);
+            await _node.Server.Replication.EndReplayConflictsAsync(_node.Time.GetElapsedTime(began) > CancelGrace, cancellationToken);
+        }
+
+        return await replay;
+    }
+
+    public async Task<long?> PrewarmAsync(OperationToken operation, string source, CancellationToken cancellationToken)
+    {
+        await VerifyAsync(operation, cancellationToken);
+        return await _node.Server.Queries.PrewarmAsync(_node.Known(new(source, "", 0)), cancellationToken);
+    }
 
     public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
         await _node.Server.Queries.GetSessionsAsync(cancellationToken);

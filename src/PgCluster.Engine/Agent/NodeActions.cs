@@ -91,7 +91,7 @@ internal sealed class NodeActions(
                 await stepDown.RunAsync("another node is the leader");
                 break;
             case NodeAction.StopDeposed:
-                await stepDown.RunAsync("another program started PostgreSQL after this node had lost the leader lease");
+                await stepDown.RunAsync("PostgreSQL was started read-only after this node had lost the leader lease");
                 break;
             case NodeAction.FenceOutdated:
                 node.HasRewrittenWal = true;

@@ -32,7 +32,7 @@ internal sealed class NodeContext : AgentContext
         : base(self, membership.Config, server, store, time, logger, version, machine)
     {
         (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
-        _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time);
+        _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time) { OnRejected = Wake };
         Records = new RecordAge(store, Config.Leader.Ttl, Time);
         Jobs = new NodeJobs(this);
         Guard = new WatchdogStarter(guard, logger);
@@ -69,6 +69,9 @@ internal sealed class NodeContext : AgentContext
     /// True if the server has written WAL after its data directory reverted to an older state. Only a base backup can repair it.
     /// </summary>
     public bool HasRewrittenWal { get; set; }
+
+    /// <summary>True while the server's disk is full or read-only.</summary>
+    public bool DiskRejectsWrites => _writes.IsRejected;
 
     public ServerIntent Intent => Volatile.Read(ref _intent);
 
@@ -278,6 +281,22 @@ internal sealed class NodeContext : AgentContext
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
             return false;
+        }
+    }
+
+    /// <summary>False only if a node's host has certainly not responded within the timeout.</summary>
+    public async Task<bool> HostAnswersAsync(string name, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var began = Time.GetTimestamp();
+        using var limit = new TimeLimit(timeout, Time, cancellationToken);
+        try
+        {
+            return await Peers.HostAnswersAsync(name, limit.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // If the timer was late, this process was stalled and may have missed the response.
+            return Time.GetElapsedTime(began) > timeout * 1.5;
         }
     }
 

@@ -145,4 +145,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(2091, LogLevel.Warning, "Untested version: {Warning}; {Remedy}")]
     public static partial void UntestedVersion(ILogger logger, string warning, string remedy);
+
+    [LoggerMessage(2108, LogLevel.Warning, "Starting PostgreSQL read-only until etcd is available again")]
+    public static partial void ServingReads(ILogger logger);
 }

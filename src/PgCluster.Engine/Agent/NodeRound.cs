@@ -5,7 +5,8 @@ namespace PgCluster.Engine.Agent;
 
 /// <summary>One round of the main loop: probe, report, read etcd, ask <see cref="NodeRule"/>, act.</summary>
 internal sealed class NodeRound(
-    NodeContext node, SituationTracker tracker, NodeActions actions, AutomaticFailover failover, LeaderWatch watch, ServerStart start)
+    NodeContext node, SituationTracker tracker, NodeActions actions, AutomaticFailover failover, LeaderWatch watch, ServerStart start,
+    ReadOnlyFallback readOnly)
 {
     // standby.signal is written only once per stop, so that an operator can remove it to run pg_rewind manually.
     private bool _isMarkedDeposed;
@@ -58,6 +59,7 @@ internal sealed class NodeRound(
             await Task.WhenAll(report, observation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             hasReported = report.IsCompletedSuccessfully;
             await report;
+            readOnly.Reset();
             return await DecideAndActAsync(await observation, cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
@@ -70,6 +72,10 @@ internal sealed class NodeRound(
             if (starting && !hasReported && job is null && node.WaitsFor is null && NodeRule.StartsWithoutStore(node.Status, node.Cluster))
             {
                 start.AsStandby(cancellationToken);
+            }
+            else if (!hasReported)
+            {
+                await readOnly.ApplyAsync(cancellationToken);
             }
         }
 

@@ -22,6 +22,9 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     private readonly NodeContext _node;
     private readonly NodeFailsafe _failsafe;
+    private readonly StandbyLease _standbyLease;
+    private readonly LeaseGrant _grant;
+    private readonly LeaseRevocation _revocation;
     private readonly AutomaticFailover _failover;
     private readonly SituationTracker _situation;
     private readonly LeaderWatch _leaderWatch;
@@ -53,17 +56,22 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var recovery = new PrimaryRecovery(_node, leader, stepDown, start, check);
         var promotion = new NodePromotion(_node, leader, stepDown, synchronous);
         _failsafe = new NodeFailsafe(_node);
+        _standbyLease = new StandbyLease(_node, leader, guard, logger);
+        _grant = new LeaseGrant(config.Leader.Ttl, time);
+        _revocation = new LeaseRevocation(_node, _grant, _failsafe, logger);
         var election = new NodeElection(_node, _failsafe);
         _failover = new AutomaticFailover(_node, stepDown, start, recovery, election, promotion);
-        _situation = new SituationTracker(_node, fitness, _failsafe, _failover);
+        _situation = new SituationTracker(_node, fitness, _failsafe, _standbyLease, _failover);
         _leaderWatch = new LeaderWatch(_node, election);
         Commands = new NodeCommands(_node, leader, start, election, promotion, _failsafe, rejoin, _roles, _stopping.Token);
         var actions = new NodeActions(
             _node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
-        _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start);
+        _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start, new ReadOnlyFallback(_node, stepDown));
     }
 
     public override NodeCommands Commands { get; }
+
+    public ILeaseGrantor Grantor => _grant;
 
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
     public NodeMemory Memory => _node.Memory;
@@ -114,6 +122,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
             // Record heartbeats as they arrive. A round would see them late.
             TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
+            _standbyLease.RunAsync(token), _revocation.RunAsync(token), WatchBackendsAsync(token),
             WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token));
         await (_rounds = RunRoundsAsync(token));
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
@@ -132,6 +141,9 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             await Task.Delay(PollInterval, _node.Time, cancellationToken);
         }
     }
+
+    /// <summary>Called when the agent is asked to stop. If all hosts shut down, etcd may be gone by the time that it does.</summary>
+    public void RetireStandbyLease() => _standbyLease.Retire();
 
     /// <summary>
     /// See <see cref="LeaderLease.ExpectSuccessor"/>. Call it after <see cref="RunAsync"/> has returned, and before the next agent can
@@ -176,6 +188,21 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 // Keep the sockets open until the poolers are paused. A pooler whose connection is refused before that rejects its own
                 // clients.
                 await paused.WaitAsync(MaxSocketHold, _node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);
+        }
+    }
+
+    /// <summary>The crash of a backend leaves the postmaster running, so only a probe shows it. This starts that probe at once.</summary>
+    private async Task WatchBackendsAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            if (_node.Status is { Role: NodeRole.Primary, State: NodeState.Running }
+                && await _node.Server.Process.WaitForBackendCrashAsync(cancellationToken) && _node.Intent.StoppedFor is null)
+            {
+                _node.Wake();
             }
 
             await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);

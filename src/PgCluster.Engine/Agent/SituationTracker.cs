@@ -5,7 +5,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>Updates the agent's state from each round's probe and etcd read, and builds the input of <see cref="NodeRule"/>.</summary>
-internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, NodeFailsafe failsafe, AutomaticFailover failover)
+internal sealed class SituationTracker(
+    NodeContext node, LeaderFitness fitness, NodeFailsafe failsafe, StandbyLease standbyLease, AutomaticFailover failover)
 {
     // The members are read again whenever their watch reports a change or a gap.
     private volatile bool _membersDue = true;
@@ -40,10 +41,16 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         node.WaitsFor = reading.WaitsFor;
         node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended;
 
+        if (reading.LeaderReport is { Postgres: { Role: NodeRole.Primary, State: NodeState.Running } } successor)
+        {
+            failover.OnSuccessorServes(successor.Name);
+        }
+
         var leader = TrackLeader(state);
         var report = leader is null ? null : reading.LeaderReport;
         node.LastLeaderReport = report ?? node.LastLeaderReport;
         failsafe.Saw(leader);
+        standbyLease.Saw(state.StandbyLease);
         node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
         var unfit = await fitness.JudgeAsync(status, state, cancellationToken);
         return new NodeSituation(node.Self.Name, status)
@@ -53,6 +60,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             MayInitialize = node.WaitsFor is null,
             Leader = leader,
             HoldsLease = node.Lease.IsHeld,
+            LeaseDependsOnPromises = node.Lease.DependsOnPromises,
             LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
             LeaderStreams = report?.Postgres is { State: NodeState.Running or NodeState.NotStreaming, Restoring: false },
             LeaderSlots = report?.Postgres.Slots ?? [],

@@ -111,6 +111,14 @@ static class ConfigKinds
             && duration <= LongestDuration ? new(duration) : null,
         DurationText.Format);
 
+    /// <summary>A duration for which zero turns a feature off.</summary>
+    public static ConfigKind<TimeSpan> DurationOrZero(TimeSpan atLeast) => new TextKind<TimeSpan>(
+        "duration",
+        $"\"0s\", or a duration with a unit from {DurationText.Format(atLeast)} to {DurationText.Format(LongestDuration)}",
+        (text, _) => DurationText.TryParse(text) is { } duration
+            && (duration == TimeSpan.Zero || (duration >= atLeast && duration <= LongestDuration)) ? new(duration) : null,
+        DurationText.Format);
+
     public static ConfigKind<T> Choice<T>()
         where T : struct, Enum
     {

@@ -140,6 +140,9 @@ internal static class ConfigSchema
                 "Lifetime of the leader lease. After the primary's host is lost, an automatic failover begins when the lease expires." },
             { "failsafe", TrueOrFalse, l => l.Failsafe, (l, v) => l with { Failsafe = v },
                 "Keep the primary running while etcd is unavailable, as long as all other agents confirm that there is no other leader." },
+            { "standby_lease", DurationOrZero(OneSecond), l => l.StandbyLease, (l, v) => l with { StandbyLease = v },
+                "Lifetime of a second, short lease that the standbys grant to the leader. A lost or isolated primary is then replaced "
+                    + "after this time instead of leader.ttl. 0s disables it." },
             { "watchdog", Choice<WatchdogMode>(), l => l.Watchdog, (l, v) => l with { Watchdog = v },
                 "Use of a watchdog device to reset the leader's host if PostgreSQL cannot be stopped before the lease expires. "
                     + "off: never. automatic: if the device is usable. required: a node without a usable device cannot become the "
@@ -191,7 +194,14 @@ internal static class ConfigSchema
                 "Time after which the cluster lock expires if its holder has died." },
             // pgcm's messages carry whole seconds: less than one would arrive as none at all.
             { "pause_timeout", Duration(OneSecond), f => f.PauseTimeout, (f, v) => f with { PauseTimeout = v },
-                "Time that a pooler may take to pause, which includes waiting for open transactions to finish." },
+                "Time that a pooler may take to pause, which includes waiting for open transactions to finish. A planned failover or "
+                    + "restart uses failover.pause_attempt if that is shorter." },
+            { "pause_attempt", Duration(), f => f.PauseAttempt, (f, v) => f with { PauseAttempt = v },
+                "Longest time for which a planned failover or restart holds clients back while transactions finish. It then resumes "
+                    + "the poolers and tries again. Set it above the length of the application's usual transactions." },
+            { "blocker_timeout", Duration(), f => f.BlockerTimeout, (f, v) => f with { BlockerTimeout = v },
+                "Time for which a planned failover or restart waits for sessions that block the pause. Other clients are served "
+                    + "meanwhile." },
             { "pause_expiry", Duration(OneSecond), f => f.PauseExpiry, (f, v) => f with { PauseExpiry = v },
                 "Time after which a paused pooler resumes automatically, counted from the pause request." },
             { "resume_timeout", Duration(), f => f.ResumeTimeout, (f, v) => f with { ResumeTimeout = v },

@@ -24,6 +24,12 @@ internal sealed record FailoverConfig
     /// <summary>How long one pooler may take to pause; new queries wait meanwhile.</summary>
     public TimeSpan PauseTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>The length of one attempt of a planned pause, if that is shorter than <see cref="PauseTimeout"/>.</summary>
+    public TimeSpan PauseAttempt { get; init; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>How long a planned pause waits for the sessions that block it, while other clients are served.</summary>
+    public TimeSpan BlockerTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
     /// <summary>When a pooler resumes by itself, counted from the receipt of the pause.</summary>
     public TimeSpan PauseExpiry { get; init; } = TimeSpan.FromSeconds(25);
 

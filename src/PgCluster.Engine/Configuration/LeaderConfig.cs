@@ -3,6 +3,9 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>The leader's lease: how soon the loss of a node is noticed.</summary>
 internal sealed record LeaderConfig
 {
+    /// <summary>The settings that are written for a new cluster. The defaults stay as existing configuration files expect them.</summary>
+    public static LeaderConfig OfNewCluster { get; } = new() { Failsafe = true, StandbyLease = TimeSpan.FromSeconds(1.5) };
+
     /// <summary>Length of the lease: how long after a leader's host is gone somebody else may take over.</summary>
     public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -10,6 +13,9 @@ internal sealed record LeaderConfig
     /// True when a leader that has lost etcd goes on for as long as every other node's agent vouches that it knows no other leader.
     /// </summary>
     public bool Failsafe { get; init; }
+
+    /// <summary>Length of the lease that the standbys grant; zero for none. See <see cref="Rules.StandbyLeaseTiming"/>.</summary>
+    public TimeSpan StandbyLease { get; init; }
 
     /// <summary>Whether a watchdog device resets the machine of a leader that nothing else can stop in time.</summary>
     public WatchdogMode Watchdog { get; init; } = WatchdogMode.Off;

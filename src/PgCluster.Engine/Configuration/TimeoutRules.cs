@@ -13,6 +13,7 @@ internal static class TimeoutRules
     static readonly Budget LockTtl = new("failover.lock_ttl", config => config.Failover.LockTtl);
     static readonly Budget EtcdTimeout = new("etcd.timeout", config => config.Etcd.Timeout);
     static readonly Budget LeaderTtl = new("leader.ttl", config => config.Leader.Ttl);
+    static readonly Budget StandbyLease = new("leader.standby_lease", config => config.Leader.StandbyLease);
     static readonly Budget ProbeInterval = new("agent.probe_interval", config => config.Agent.ProbeInterval);
     static readonly Budget StateTtl = new("agent.state_ttl", config => config.Agent.StateTtl);
 
@@ -29,6 +30,7 @@ internal static class TimeoutRules
         new([PauseExpiry], LockTtl, "another operation can start while poolers are still paused"),
         new([EtcdTimeout], StateTtl, "one slow etcd request can expire the state of a running agent"),
         new([ProbeInterval], LeaderTtl, "the leader lease can expire between two probes"),
+        new([StandbyLease], LeaderTtl, "the standby lease cannot make a failover faster"),
         new([HealthInterval, ProbeTimeout], HealthFailoverTimeout, "a healthy node is reported as unhealthy between two probes"),
         new([EtcdTimeout], HealthFailoverTimeout, "one slow etcd request can mark every node as unhealthy"),
         new([HealthFailoverTimeout], ObserverTimeout, "an observer loses its vote while its last report is still valid"),

@@ -9,6 +9,10 @@ namespace PgCluster.Engine.Native;
 internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest request) : FailoverOperation(cluster, request)
 {
     private static readonly TimeSpan LeasePollInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PrewarmTimeout = TimeSpan.FromMinutes(1);
+
+    // The target has caught up when it replays the primary's current WAL within this time.
+    private static readonly TimeSpan CaughtUpWithin = TimeSpan.FromMilliseconds(250);
 
     private bool _fences;
 
@@ -41,11 +45,20 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         }
         else
         {
+            Step("prewarm", $"load the cached pages of {From} on {target}, where pg_prewarm is installed", [target],
+                PrewarmTimeout + Options.HealthCheckTimeout, Guarded(PrewarmAsync));
+            WaitStep();
             Step("cascade", $"repoint the other standbys to {target} in advance", cascading, Options.FollowTimeout,
                 Guarded(ct => CascadeAsync(cascading, ct)),
                 undo: ($"repoint the standbys to {From}", ct => FollowAsync(cascading, From, ct)));
             CheckpointStep(From);
-            PauseStep();
+            Step("replay", $"wait until {target} has caught up, and cancel the queries that block its replay", [target],
+                Options.FollowTimeout, Guarded(CatchUpAsync));
+            PauseStep(async ct =>
+            {
+                await CheckpointAsync(From, ct);
+                await CatchUpAsync(ct);
+            });
             Step(StepNames.Stop, $"stop {From} (fast shutdown)", [From], Options.MigrateTimeout,
                 Guarded(StopAsync), undo: ($"restart {From} as the primary", RestartAsync));
             Step("prove", $"verify that {target} has replayed the shutdown checkpoint of {From}", [target], Options.MigrateTimeout,
@@ -167,6 +180,42 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         return string.Create(CultureInfo.InvariantCulture, $"etcd revision {Plan.Revision}, {Target.Name} has replayed {server.ReplayLsn}");
     }
 
+    /// <summary>This is only an optimization, so it never fails the failover.</summary>
+    private async Task<string> PrewarmAsync(CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(PrewarmTimeout, Time, cancellationToken);
+        try
+        {
+            return await Peers.Node(Target.Name).PrewarmAsync(Token, From, limit.Token) is { } pages
+                ? string.Create(CultureInfo.InvariantCulture, $"loaded {pages} pages")
+                : "skipped: no database has the extension pg_prewarm";
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return limit.IsOver ? $"stopped after {DurationText.Format(PrewarmTimeout)}" : $"skipped: {e.Message}";
+        }
+    }
+
+    /// <summary>Waits until the target is close behind the primary, or is no longer getting closer.</summary>
+    private async Task<string> CatchUpAsync(CancellationToken cancellationToken)
+    {
+        for (var previous = TimeSpan.MaxValue; ;)
+        {
+            var primary = await ServerOfAsync(From, cancellationToken);
+            var flushed = (primary.Role == NodeRole.Primary && primary.State == NodeState.Running ? primary.FlushLsn ?? primary.Lsn : null)
+                ?? throw new PgClusterException(Reason.PlanStale, $"{From} is no longer a running primary: {primary.Evidence}");
+            var began = Time.GetTimestamp();
+            var replayed = await Peers.Node(Target.Name).WaitForReplayAsync(Token, new(flushed.Value - 1), cancellationToken);
+            var took = Time.GetElapsedTime(began);
+            if (took < CaughtUpWithin || took >= previous)
+            {
+                return $"{Target.Name} has replayed {replayed}";
+            }
+
+            previous = took;
+        }
+    }
+
     private async Task<string> StopAsync(CancellationToken cancellationToken)
     {
         Shutdown = await Peers.Node(From).StopPrimaryAsync(Token, Target.Name, PauseLeft, cancellationToken);
@@ -183,7 +232,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     private async Task<string> ProveAsync(CancellationToken cancellationToken)
     {
-        var replayed = await Peers.Node(Target.Name).WaitForReplayAsync(Shutdown!.CheckpointLsn, cancellationToken);
+        var replayed = await Peers.Node(Target.Name).WaitForReplayAsync(Token, Shutdown!.CheckpointLsn, cancellationToken);
         return $"{Target.Name} has replayed {replayed}, past the shutdown checkpoint at {Shutdown.CheckpointLsn}";
     }
 

@@ -7,7 +7,11 @@ namespace PgCluster.Engine.Operations;
 
 /// <summary>A cluster's configuration at one moment, with the connections to etcd and to the daemons.</summary>
 internal sealed record ClusterScope(
-    IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time, IClusterManager Manager);
+    IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time, IClusterManager Manager)
+{
+    /// <summary>The name in the certificate of the client for which an agent runs the operation; otherwise null.</summary>
+    public string? Caller { get; init; }
+}
 
 /// <summary>An operation that runs under the cluster lock and writes its report to the cluster's history.</summary>
 internal abstract class ClusterOperation(ClusterScope cluster, string why, string actor)
@@ -16,10 +20,14 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     /// <summary>A checkpoint writes up to all of shared_buffers, which takes minutes on a slow disk.</summary>
     protected static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(30);
 
+    private const int MostCheckpoints = 3;
+
+    private static readonly TimeSpan QuickCheckpoint = TimeSpan.FromMilliseconds(500);
+
     private IStoreLock? _lock;
     private OperationToken? _token;
 
-    protected ClusterScope Cluster => cluster;
+    public ClusterScope Cluster => cluster;
 
     protected IClusterStore Store => cluster.Store;
 
@@ -47,15 +55,41 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     /// <summary>Observes the cluster and builds the plan. Changes nothing.</summary>
     public abstract Task<OperationPlan> PlanAsync(CancellationToken cancellationToken);
 
+    /// <summary>
+    /// Takes the id of a plan that a client has made. Returns false if this operation's own plan differs from it, or cannot run.
+    /// </summary>
+    public bool TryAdopt(OperationPlan planned)
+    {
+        var isSame = (Plan.Kind, Plan.From, Plan.To, Plan.Node, Plan.Forced, Plan.Revision)
+                == (planned.Kind, planned.From, planned.To, planned.Node, planned.Forced, planned.Revision)
+            && Plan.Steps.Count > 0 && Plan.Steps.SequenceEqual(planned.Steps);
+        Plan = isSame ? Plan with { Id = planned.Id } : Plan;
+        return isSame;
+    }
+
     protected void LockStep(string text = "acquire the cluster lock") =>
         Step("lock", text, null, Options.LockTimeout, LockAsync, ("release the lock (always done at the end)", null), atEnd: UnlockAsync);
 
     protected void CheckpointStep(string primary) =>
         Step("checkpoint", $"run CHECKPOINT on {primary} to shorten its shutdown", [primary], CheckpointTimeout, Guarded(async ct =>
         {
-            await Peers.Node(primary).CheckpointAsync(Token, ct);
+            await CheckpointAsync(primary, ct);
             return "";
         }));
+
+    /// <summary>Repeats a slow checkpoint, because the shutdown would have to write the pages that were changed during it.</summary>
+    protected async Task CheckpointAsync(string primary, CancellationToken cancellationToken)
+    {
+        for (var left = MostCheckpoints; left > 0; left--)
+        {
+            var began = Time.GetTimestamp();
+            await Peers.Node(primary).CheckpointAsync(Token, cancellationToken);
+            if (Time.GetElapsedTime(began) < QuickCheckpoint)
+            {
+                return;
+            }
+        }
+    }
 
     /// <summary>Wraps a step so that it fails with <see cref="Reason.LockLost"/> as soon as the lock is lost.</summary>
     protected virtual StepAction Guarded(StepAction step) => async cancellationToken =>
@@ -103,7 +137,8 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         return WasLocked ? "lock released" : "the lock was not held";
     }
 
-    protected override Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(Store, report, Options.UndoTimeout, Time);
+    protected override Task RecordAsync(OperationReport report) =>
+        OperationHistory.TryAddAsync(Store, report with { Certificate = cluster.Caller }, Options.UndoTimeout, Time);
 
     protected async Task<PostgresStatus> ServerOfAsync(string node, CancellationToken cancellationToken) =>
         (await Peers.Node(node).GetStatusAsync(cancellationToken)).Postgres;

@@ -42,6 +42,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
         LockStep();
         RecheckStep(RecheckNodesAsync);
+        WaitStep();
         if (!isPgcm)
         {
             CheckpointStep(from);

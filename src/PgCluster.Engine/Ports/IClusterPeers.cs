@@ -7,6 +7,12 @@ internal interface IClusterPeers
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
     INodeAgent Node(string name);
 
+    /// <inheritdoc cref="Node"/>
+    ILeaseGrantor Grantor(string name);
+
+    /// <inheritdoc cref="Node"/>
+    IOperationHost Operations(string name);
+
     /// <summary>The controller of a pooler.</summary>
     /// <param name="keeper">The controller's host:port.</param>
     IPoolerAgent Pooler(string name, string keeper);
@@ -17,4 +23,10 @@ internal interface IClusterPeers
 
     /// <summary>Whether PostgreSQL responds to a direct connection, without its agent. A refused login counts as a response.</summary>
     Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Whether a node's kernel accepts or refuses a TCP connection. It does so even when all processes are slow or frozen. The caller's
+    /// token is the only timeout.
+    /// </summary>
+    Task<bool> HostAnswersAsync(string node, CancellationToken cancellationToken);
 }

@@ -44,7 +44,12 @@ internal interface ICommonNodeAgent
     Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>Waits until the standby has replayed past <paramref name="lsn"/>, and returns its replay position.</summary>
-    Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken);
+    /// <param name="operation">Allows the agent to cancel the queries that block the replay; null to wait for them.</param>
+    Task<Lsn> WaitForReplayAsync(OperationToken? operation, Lsn lsn, CancellationToken cancellationToken);
+
+    /// <summary>See <see cref="IServerQueries.PrewarmAsync"/>.</summary>
+    /// <param name="source">The name of a node; the agent takes its address from its own configuration.</param>
+    Task<long?> PrewarmAsync(OperationToken operation, string source, CancellationToken cancellationToken);
 
     /// <summary>All client sessions, oldest first.</summary>
     Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);

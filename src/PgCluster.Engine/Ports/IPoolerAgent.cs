@@ -12,6 +12,9 @@ internal interface IPoolerAgent
     /// <summary>The pooler's current state, as its controller sees it.</summary>
     Task<PoolerInfo> GetAsync(CancellationToken cancellationToken);
 
+    /// <summary>See <see cref="IPoolerConsole.ShowBusyServersAsync"/>. An older controller does not support it.</summary>
+    Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken);
+
     /// <summary>Pauses it under a lease.</summary>
     /// <param name="leaseId">The token. The caller chooses it, so that the pause can be undone even if the response is lost.</param>
     /// <param name="holder">A description of the caller.</param>

@@ -42,6 +42,9 @@ internal interface IPoolerConsole : IAsyncDisposable
     /// <summary>SHOW SERVERS: the pooler's connections to servers.</summary>
     Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken);
 
+    /// <summary>The server connections that are linked to a client.</summary>
+    Task<IReadOnlyList<BusyServer>> ShowBusyServersAsync(CancellationToken cancellationToken);
+
     /// <summary>
     /// Disconnects only the clients of these server connections (PgBouncer 1.24 and later). Returns the connections that remain.
     /// </summary>

@@ -12,6 +12,12 @@ internal interface IServerProcess
     Task WaitForExitAsync(CancellationToken cancellationToken);
 
     /// <summary>
+    /// Returns true when the postmaster has ended its children, as it does after the crash of a backend and at shutdown. Returns false
+    /// immediately if that cannot be observed.
+    /// </summary>
+    Task<bool> WaitForBackendCrashAsync(CancellationToken cancellationToken);
+
+    /// <summary>
     /// Duplicates the current postmaster's listening TCP sockets into this process, as soon as it listens. If the postmaster dies, new
     /// connections then wait instead of being refused, until the result is disposed. The sockets are closed earlier by any start, stop or
     /// kill of a running server, no matter who stops it, and when this object is disposed. Does nothing if no server is running or the
@@ -25,6 +31,12 @@ internal interface IServerProcess
     /// lease.
     /// </summary>
     Task StartAsync(CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Starts a <see cref="PostgresStatus.Deposed"/> server as a hot standby without an upstream, and does not wait for its recovery. It
+    /// stays deposed. Does nothing if the server is running or is not deposed.
+    /// </summary>
+    Task StartReadOnlyAsync(CancellationToken cancellationToken);
 
     /// <summary>
     /// Stops the server, and returns when its process has exited or as <paramref name="mode"/> specifies. Succeeds if it is not running.

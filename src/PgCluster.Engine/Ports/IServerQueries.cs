@@ -1,11 +1,18 @@
 using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Ports;
 
 /// <summary>Statements that the agent runs for operations.</summary>
 internal interface IServerQueries
 {
-    /// <summary>CHECKPOINT.</summary>
+    /// <summary>
+    /// Loads the pages that <paramref name="source"/> has in its shared buffers, in each database that has the extension pg_prewarm.
+    /// Returns their number; null if no database has it.
+    /// </summary>
+    Task<long?> PrewarmAsync(UpstreamAddress source, CancellationToken cancellationToken);
+
+    /// <summary>Runs CHECKPOINT. A primary also starts a new WAL segment if that shortens the next reconnection of its standbys.</summary>
     Task CheckpointAsync(CancellationToken cancellationToken);
 
     /// <summary>

@@ -32,4 +32,8 @@ internal interface IServerReplication
     /// Waits until this standby has replayed past <paramref name="lsn"/>, polling every millisecond. Returns its replay position.
     /// </summary>
     Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken);
+
+    /// <summary>Cancels the queries that replay is waiting for, as PostgreSQL does after max_standby_streaming_delay.</summary>
+    /// <param name="terminate">True to terminate their sessions instead.</param>
+    Task EndReplayConflictsAsync(bool terminate, CancellationToken cancellationToken);
 }

@@ -9,6 +9,9 @@ internal interface ISoftwareWatchdog
     /// <summary>True while a deadline is set, including one set by a previous agent.</summary>
     bool IsArmed { get; }
 
+    /// <summary>True while a watchdog runs that obeys <see cref="FreezeAfter"/>. One from an older version does not.</summary>
+    bool CanFreeze { get; }
+
     /// <summary>Starts the watchdog if it is not running. Called before each leader term, and regularly during it.</summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.MissingProgram"/>: it cannot be started. <see cref="Reason.NotSupportedHere"/>: the required watchdog device is
@@ -22,6 +25,12 @@ internal interface ISoftwareWatchdog
     /// <param name="fromNow">The time from now. The watchdog's clock keeps running while the machine is suspended.</param>
     void Arm(TimeSpan fromNow);
 
-    /// <summary>Clears the deadline.</summary>
+    /// <summary>
+    /// Sets the time at which all server processes are frozen (SIGSTOP). A later time, or null for none, lets a frozen server continue. It
+    /// has an effect only while the watchdog is armed.
+    /// </summary>
+    void FreezeAfter(TimeSpan? fromNow);
+
+    /// <summary>Clears the deadline of <see cref="Arm"/>.</summary>
     void Disarm();
 }

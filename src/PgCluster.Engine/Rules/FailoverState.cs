@@ -37,12 +37,18 @@ internal enum FailoverPhase
 
     /// <summary>The same primary serves clients again.</summary>
     Recovered,
+
+    /// <summary>This node has paused the poolers as the old primary, and another node already serves clients.</summary>
+    Replaced,
 }
 
 /// <summary>An agent's part in an automatic failover. Only the methods below change it, and <see cref="PauseRule"/> reads it.</summary>
 /// <param name="Term">The term of the lost leader. Every agent derives the id of the pause from it.</param>
 internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, string Term = "")
 {
+    /// <summary>The new primary, in the phase <see cref="FailoverPhase.Replaced"/>; otherwise null.</summary>
+    public string? Successor { get; private init; }
+
     /// <summary>The leader whose heartbeats are missing.</summary>
     private string? Suspect { get; init; }
 
@@ -69,6 +75,10 @@ internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, s
     /// <summary>A round has found this node serving as the leader, whichever program started the server.</summary>
     public FailoverState PrimaryServes(int postmaster) =>
         IsOwnOutage && postmaster != EndedPostmaster ? new(FailoverPhase.Recovered, Term) : this;
+
+    /// <summary>A round has found that another node is the leader and runs as the primary.</summary>
+    public FailoverState SuccessorServes(string successor) =>
+        IsOwnOutage ? new(FailoverPhase.Replaced, Term) { Successor = successor } : this;
 
     /// <summary>A round has found that another node is the leader.</summary>
     /// <param name="suspected">Time until the leader is suspected of failure; null when missing heartbeats prove nothing.</param>
@@ -104,5 +114,6 @@ internal sealed record FailoverState(FailoverPhase Phase = FailoverPhase.None, s
     public FailoverState PromotionFailed() => Phase == FailoverPhase.Elected ? new(FailoverPhase.NotPromoted, Term) : this;
 
     /// <summary>This node was promoted in place of the leader of that term, possibly after a restart of the agent.</summary>
-    public FailoverState PromotionDone(string lostTerm) => this with { Phase = FailoverPhase.Promoted, Term = lostTerm };
+    public FailoverState PromotionDone(string lostTerm) =>
+        this with { Phase = FailoverPhase.Promoted, Term = lostTerm, Successor = null };
 }

@@ -60,7 +60,7 @@ internal enum NodeAction
     /// <summary>Stop the server, because it runs as a primary with less WAL than it had before.</summary>
     FenceOutdated,
 
-    /// <summary>Stop a demoted primary that another program has started, and that runs in recovery.</summary>
+    /// <summary>Stop a demoted primary that runs in recovery.</summary>
     StopDeposed,
 
     /// <summary>Start a server that an operator has restored, under the leader lease.</summary>
@@ -107,6 +107,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
 
     /// <summary>True when this process holds the leader lease and can rely on it.</summary>
     public bool HoldsLease { get; init; }
+
+    /// <summary>True when only leader.failsafe keeps the lease. It is acquired again as soon as etcd is back.</summary>
+    public bool LeaseDependsOnPromises { get; init; }
 
     /// <summary>True when the leader's agent reports that its server runs as a primary.</summary>
     public bool LeaderIsPrimary { get; init; }
@@ -316,7 +319,7 @@ internal static class NodeRule
     private static NodeAction RunningPrimary(NodeSituation s) =>
         s.IsSuperseded ? NodeAction.Fence
         : PrimaryStartRule.HasGoneBack(s.Self, s.Server, s.LastLeader) ? NodeAction.FenceOutdated
-        : !s.HoldsLease || s.Leader is null ? NodeAction.Lead
+        : !s.HoldsLease || s.LeaseDependsOnPromises || s.Leader is null ? NodeAction.Lead
         : s.PublishedNode != s.Self ? NodeAction.Publish
         : !s.Locked && WhenUnfit(s) is { } action ? action
         : !s.Locked && s.Decision is { State: DecisionState.Running } d && d.From == s.Self ? NodeAction.Abandon

@@ -12,8 +12,8 @@ internal enum PauseOrder
     /// <summary>Resume the poolers without repointing them.</summary>
     Resume,
 
-    /// <summary>Resume each one when it points to this node, and refuse later requests for the same pause.</summary>
-    ResumeOnThisNode,
+    /// <summary>Resume each one when it points to the new primary, and refuse later requests for the same pause.</summary>
+    ResumeOnNewPrimary,
 }
 
 /// <summary>An agent keeps the poolers paused exactly while clients would get errors and a primary is expected soon.</summary>
@@ -27,7 +27,7 @@ internal static class PauseRule
         // No primary is expected. The winner of a later election pauses the poolers again.
         FailoverPhase.StartFailed or FailoverPhase.NotPromoted => PauseOrder.Resume,
         FailoverPhase.Recovered => PauseOrder.Resume,
-        FailoverPhase.Promoted => PauseOrder.ResumeOnThisNode,
+        FailoverPhase.Promoted or FailoverPhase.Replaced => PauseOrder.ResumeOnNewPrimary,
 
         // Missing heartbeats alone are no reason to keep clients from a server that works.
         _ => PauseOrder.Leave,

@@ -17,6 +17,12 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     /// <summary>The leader's latest heartbeat.</summary>
     public StoreEntry? Heartbeat => this[StoreKeys.LeaderHeartbeat];
 
+    /// <summary>The standby lease of the current leader; null when there is no leader, or it has no such lease.</summary>
+    public StandbyLeaseRecord? StandbyLease =>
+        StandbyLeaseRecord.FromJson(this[StoreKeys.StandbyLease]?.Value) is { Grants.Count: > 0 } lease && lease.Term == Leader?.Term
+            ? lease
+            : null;
+
     /// <summary>The decision of the current or last operation.</summary>
     public OperationDecision? Operation =>
         field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Operation], EngineJson.Default.OperationDecision);
@@ -59,7 +65,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         string[] small =
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
-            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, .. more,
+            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease, .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }

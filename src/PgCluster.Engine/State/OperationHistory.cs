@@ -14,7 +14,8 @@ internal static class OperationHistory
     /// <summary>Adds a report to the history of the cluster.</summary>
     public static async Task AddAsync(IClusterStore store, OperationReport report, CancellationToken cancellationToken)
     {
-        await store.PutAsync(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }), null, cancellationToken);
+        var signed = report with { Certificate = report.Certificate ?? store.Author };
+        await store.PutAsync(StoreKeys.History + report.Id, ToJson(signed), null, cancellationToken);
         await TrimAsync(store, cancellationToken);
     }
 

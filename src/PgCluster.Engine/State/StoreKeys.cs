@@ -25,6 +25,9 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>What the leader writes again and again: without it for the length of a lease, it has stopped.</summary>
     public const string LeaderHeartbeat = "/leader-beat";
 
+    /// <summary>The grants on which the leader's standby lease depends.</summary>
+    public const string StandbyLease = "/standby-lease";
+
     /// <summary>There while the agents are to replace nobody by themselves; under a lease that nobody renews.</summary>
     public const string Suspended = "/suspended";
 

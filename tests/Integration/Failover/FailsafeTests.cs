@@ -64,7 +64,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
     }
 
     [Fact]
-    public async Task Without_the_word_of_one_agent_the_leader_stops_in_time()
+    public async Task Without_the_word_of_one_agent_the_leader_stops_in_time_and_serves_reads()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -73,7 +73,11 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
         silent.Signal(UnixSignal.Stop);
         try
         {
-            await WithoutStoreAsync(() => Poll.UntilAsync("the leader has stopped", () => !postmaster.IsRunning));
+            await WithoutStoreAsync(async () =>
+            {
+                await Poll.UntilAsync("the leader has stopped", () => !postmaster.IsRunning);
+                await Poll.UntilAsync("it serves reads", () => IsReadOnlyAsync(primary));
+            });
         }
         finally
         {
@@ -81,6 +85,18 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
         }
 
         await lab.WaitUntilSoundAsync();
+    }
+
+    private async Task<bool> IsReadOnlyAsync(string node)
+    {
+        try
+        {
+            return await lab.SqlAsync(node, "SELECT pg_is_in_recovery()") == "True";
+        }
+        catch (Npgsql.NpgsqlException)
+        {
+            return false;
+        }
     }
 
     private async Task<int> TakeoversAsync() => (await lab.Cluster.GetHistoryAsync(Token)).Count(r => r.Kind == "takeover");

@@ -8,9 +8,14 @@ namespace PgCluster.Tests.Integration.Failover;
 internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carriedOut, bool forGood = false) : IClusterPeers
 {
     private int _failed;
+    private volatile bool _stopped;
     private volatile bool _promoted;
 
     public INodeAgent Node(string name) => new Agent(inner.Node(name), this);
+
+    public ILeaseGrantor Grantor(string name) => inner.Grantor(name);
+
+    public IOperationHost Operations(string name) => inner.Operations(name);
 
     public IPoolerAgent Pooler(string name, string keeper) => new Keeper(inner.Pooler(name, keeper), this);
 
@@ -18,6 +23,8 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
     public Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken) =>
         inner.PostgresAnswersAsync(host, port, cancellationToken);
+
+    public Task<bool> HostAnswersAsync(string node, CancellationToken cancellationToken) => inner.HostAnswersAsync(node, cancellationToken);
 
     private async Task<T> DoAsync<T>(string name, Func<Task<T>> action)
     {
@@ -65,13 +72,20 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
         public Task<PostgresShutdown> StopPrimaryAsync(
             OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken) =>
-            faults.DoAsync("stop", () => inner.StopPrimaryAsync(operation, target, expiry, cancellationToken));
+            faults.DoAsync("stop", () =>
+            {
+                faults._stopped = true;
+                return inner.StopPrimaryAsync(operation, target, expiry, cancellationToken);
+            });
 
         public Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken) =>
             inner.RestartPrimaryAsync(operation, cancellationToken);
 
-        public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) =>
-            faults.DoAsync("prove", () => inner.WaitForReplayAsync(lsn, cancellationToken));
+        public Task<Lsn> WaitForReplayAsync(OperationToken? operation, Lsn lsn, CancellationToken cancellationToken) =>
+            faults.DoAsync(faults._stopped ? "prove" : "replay", () => inner.WaitForReplayAsync(operation, lsn, cancellationToken));
+
+        public Task<long?> PrewarmAsync(OperationToken operation, string source, CancellationToken cancellationToken) =>
+            faults.DoAsync("prewarm", () => inner.PrewarmAsync(operation, source, cancellationToken));
 
         public Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken) =>
             faults.DoAsync("promote", () =>
@@ -123,6 +137,9 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
     private sealed class Keeper(IPoolerAgent inner, FaultyPeers faults) : IPoolerAgent
     {
         public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => inner.GetAsync(cancellationToken);
+
+        public Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken) =>
+            inner.GetBusyServersAsync(cancellationToken);
 
         public Task<PauseLease> PauseAsync(
             string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) =>

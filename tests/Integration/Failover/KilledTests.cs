@@ -14,6 +14,7 @@ public sealed class KilledTests(ClusterLab lab)
     private static readonly string[] ShortBudgets =
     [
         "--failover-pause-timeout", "1s", "--failover-migrate-timeout", "3s", "--failover-pause-expiry", "5s", "--failover-lock-ttl", "6s",
+        "--failover-blocker-timeout", "5s",
     ];
 
     private static CancellationToken Token => ClusterLab.Token;

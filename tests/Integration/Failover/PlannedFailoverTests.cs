@@ -71,12 +71,12 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
         await client.OpenAsync(Token);
         await ExecuteAsync(client, "BEGIN; CREATE TABLE IF NOT EXISTS it_open (n int); INSERT INTO it_open VALUES (1)");
 
-        using (var command = lab.StartCommandLine("failover", "--yes", "--failover-pause-timeout", "1s", "--failover-pause-expiry", "20s"))
+        using (var command = lab.StartCommandLine("failover", "--yes", "--failover-blocker-timeout", "2s"))
         {
             var output = command.StandardOutput.ReadToEndAsync(Token);
             await command.WaitForExitAsync(Token);
             Assert.NotEqual(0, command.ExitCode);
-            Assert.Contains("PauseTimeout", await output, StringComparison.Ordinal);
+            Assert.Matches("PauseTimeout: .*pid [0-9]+ of app .*idle in transaction", await output);
         }
 
         Assert.Equal(primary, await lab.PrimaryAsync());

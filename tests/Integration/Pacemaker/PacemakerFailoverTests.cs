@@ -75,7 +75,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
 
         var request = new FailoverRequest();
         await using (var hasty = ClusterConnection.Open(
-            cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "1s" }))
+            cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.blocker_timeout"] = "1s" }))
         {
             var refused = await (await hasty.PrepareAsync(request, Token)).RunAsync(null, Token);
             Assert.Equal((OperationOutcome.RolledBack, Reason.PauseTimeout), (refused.Outcome, refused.ErrorReason));

@@ -1,5 +1,7 @@
 using PgCluster.Engine.Agent;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Native;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
@@ -25,6 +27,10 @@ internal sealed class Agent
 
     public INodeAgent Commands => _supervisor!.Commands;
 
+    public ILeaseGrantor Grantor => _supervisor!.Grantor;
+
+    public OperationHost? Operations { get; private set; }
+
     public SimulatedKeeper? Keeper { get; private set; }
 
     private async Task RunAsync(Node node, SimulatedCluster cluster, SimulatedGuard guard)
@@ -39,6 +45,7 @@ internal sealed class Agent
         _supervisor = new(
             config.Node(node.Name), new ClusterMembership(config, Members.From([])), server, server, store, peers, consensus, guard, time,
             new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);
+        Operations = new(new(store, peers, config, time, NativeManager.Instance));
         Keeper = node.Pooler is { } site ? new(Process, config, site.Settings, site.ConsoleFor(Process)) : null;
         await _supervisor.LookAsync(default);
         _supervisor.ContinueFrom(null);

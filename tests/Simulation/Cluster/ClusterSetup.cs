@@ -39,7 +39,11 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         {
             Nodes = [.. plain.Nodes.Select(n => n with { Weight = dice.Between(0, 1), NoFailover = n.Name == barred })],
             Poolers = [.. dice.Shuffle(plain.Nodes).Take(2).Select(PoolerOn)],
-            Leader = new() { Failsafe = dice.Chance(0.25) },
+            Leader = new()
+            {
+                Failsafe = dice.Chance(0.4),
+                StandbyLease = dice.Chance(0.6) ? LeaderConfig.OfNewCluster.StandbyLease : TimeSpan.Zero,
+            },
             Failover = new()
             {
                 Mode = dice.Chance(0.07) ? FailoverMode.Manual : FailoverMode.Automatic,
@@ -48,6 +52,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         };
         return new(config, list, list != "" && dice.Chance(0.15), dice.Chance(0.5) ? 0.02 : 0);
     }
+
+    public ClusterSetup With(LeaderConfig leader) => this with { Config = Config with { Leader = leader } };
 
     /// <summary>Names are written in capitals, which PostgreSQL ignores.</summary>
     public string ListOf(NodeConfig node) => ListOnPrimaryOnly && node != Config.Nodes[0]
@@ -65,6 +71,7 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         $"failover.mode {Config.Failover.Mode}",
         $"failover.primary_crash {Config.Failover.PrimaryCrash}",
         Config.Leader.Failsafe ? "leader.failsafe" : "",
+        Config.Leader.StandbyLease > TimeSpan.Zero ? "leader.standby_lease" : "",
         .. Config.Nodes.Where(n => n.NoFailover).Select(n => $"{n.Name} no_failover"),
         $"poolers on {string.Join(" and ", Config.Poolers.Select(p => p.Name))}",
         Drift > 0 ? "clocks drift" : "",

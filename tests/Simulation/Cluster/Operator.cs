@@ -18,24 +18,34 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     public Task<bool?> ResumeAsync() =>
         RunAsync(async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
 
-    /// <inheritdoc cref="RunAsync(Func{ClusterScope, ClusterOperation})"/>
-    public Task<OperationOutcome?> FailOverAsync(FailoverRequest request) => RunAsync(scope => FailoverOperation.For(scope, request));
+    /// <summary>True to run operations in the client, as a client or cluster of an older version does.</summary>
+    public bool RunsLocally { get; set; }
 
-    /// <summary>Null when the plan was refused or the client was killed.</summary>
-    public Task<OperationOutcome?> RunAsync(Func<ClusterScope, ClusterOperation> create) =>
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> FailOverAsync(FailoverRequest request) =>
+        RunPlannedAsync(scope => FailoverOperation.For(scope, request), order => order with { Failover = request });
+
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> RestartAsync() =>
+        RunPlannedAsync(scope => new RestartOperation(scope, new()), order => order with { Restart = new() });
+
+    /// <summary>Null when the plan was refused, the client was killed, or it does not know the result.</summary>
+    private Task<OperationOutcome?> RunPlannedAsync(
+        Func<ClusterScope, ClusterOperation> create, Func<OperationOrder, OperationOrder> withRequest) =>
         RunAsync<OperationOutcome>(async (scope, client) =>
         {
             var operation = create(scope);
             var plan = await operation.PlanAsync(default);
             host.World.Trace?.Write(client.Name, $"{plan.Kind}{(plan.Forced ? ", forced" : "")}: from {plan.From} to {plan.To}");
-            var report = await operation.RunAsync(null, default);
+            IOperation runner = RunsLocally ? operation : DelegatedOperation.Of(operation, withRequest);
+            var report = await runner.RunAsync(null, default);
             host.World.Trace?.Write(
                 client.Name,
                 $"{report.Outcome}{string.Concat(report.Steps.Where(s => !s.Succeeded).Select(s => $"; {s.Name}: {s.Detail}"))}");
             return report.Outcome;
         });
 
-    /// <inheritdoc cref="RunAsync(Func{ClusterScope, ClusterOperation})"/>
+    /// <inheritdoc cref="RunPlannedAsync"/>
     public Task<T?> RunAsync<T>(Func<ClusterScope, SimulatedProcess, Task<T>> work)
         where T : struct
     {

@@ -106,7 +106,8 @@ internal sealed class SimulatedCluster
     private void OnStoreChanged(StoreEvent change)
     {
         var key = EtcdServer.KeyOf(change);
-        if (key is StoreKeys.Leader or StoreKeys.Operation or StoreKeys.Synchronous or StoreKeys.Suspended || key == Config.Etcd.PrimaryKey)
+        if (key is StoreKeys.Leader or StoreKeys.Operation or StoreKeys.Synchronous or StoreKeys.Suspended or StoreKeys.StandbyLease
+            || key == Config.Etcd.PrimaryKey)
         {
             World.Trace?.Write("etcd", change.After is { } entry ? $"{key} = {entry.Value}" : $"{key} deleted");
             World.Reached(

@@ -10,16 +10,25 @@ namespace PgCluster.Tests.Simulation.Cluster;
 internal sealed class SimulatedGuard : ISoftwareWatchdog
 {
     private readonly ITimer _deadline;
+    private readonly ITimer _freezeDeadline;
+    private readonly SimulatedProcess _process;
+    private readonly Server _server;
+    private bool _isOverdue;
+    private bool _isPolling;
+    private SimulatedProcess? _frozen;
 
     public SimulatedGuard(Server server)
     {
         var process = server.Host.Spawn("guard");
+        (_process, _server) = (process, server);
+        _freezeDeadline = process.Clock.CreateTimer(_ => SetOverdue(true), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _deadline = process.Clock.CreateTimer(_ => Kill(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
 
         void Kill()
         {
             IsArmed = false;
             server.Kill("by its guard");
+            FreezeAfter(null);
             server.Disk.Write(process, () =>
             {
                 if (!IsArmed)
@@ -32,17 +41,50 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool IsArmed { get; private set; }
 
+    public bool CanFreeze => true;
+
     public Task EnsureAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public void Arm(TimeSpan fromNow)
     {
         IsArmed = true;
         _deadline.Change(fromNow > TimeSpan.Zero ? fromNow : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        SetOverdue(_isOverdue);
+    }
+
+    public void FreezeAfter(TimeSpan? fromNow)
+    {
+        _freezeDeadline.Change(fromNow > TimeSpan.Zero ? fromNow.Value : Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        SetOverdue(fromNow <= TimeSpan.Zero);
     }
 
     public void Disarm()
     {
         IsArmed = false;
         _deadline.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        SetOverdue(_isOverdue);
+    }
+
+    private void SetOverdue(bool isOverdue)
+    {
+        _isOverdue = isOverdue;
+        var wanted = isOverdue && IsArmed ? _server.Postmaster?.Process : null;
+        if (wanted != _frozen)
+        {
+            _server.Say(wanted is null ? "no longer frozen by its guard" : "frozen by its guard");
+            _frozen?.Thaw();
+            (_frozen = wanted)?.Freeze();
+        }
+
+        // Another program may start the server meanwhile.
+        if (isOverdue && IsArmed && !_isPolling)
+        {
+            _isPolling = true;
+            _process.Post(Ms(20), () =>
+            {
+                _isPolling = false;
+                SetOverdue(_isOverdue);
+            });
+        }
     }
 }

@@ -17,6 +17,10 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
         return agent;
     }
 
+    public ILeaseGrantor Grantor(string name) => Connect<ILeaseGrantor>(name, a => a.Grantor, Reason.AgentUnreachable);
+
+    public IOperationHost Operations(string name) => Connect<IOperationHost>(name, a => a.Operations!, Reason.AgentUnreachable);
+
     public IPoolerAgent Pooler(string name, string keeper) => Connect<IPoolerAgent>(name, a => a.Keeper!, Reason.PoolerUnreachable);
 
     public IDaemonControl Daemons(string keeper) => throw new NotSupportedException();
@@ -33,6 +37,15 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
 
         await Task.Delay(timeout, caller.Clock, cancellationToken);
         return false;
+    }
+
+    /// <summary>A frozen host stands for a paused virtual machine, whose kernel does not respond either.</summary>
+    public async Task<bool> HostAnswersAsync(string node, CancellationToken cancellationToken)
+    {
+        var (host, network) = (cluster[node].Host, caller.World.Network);
+        var answers = host is { IsOn: true, IsFrozen: false } && network.Connects(caller.Host, host) && network.Connects(host, caller.Host);
+        await Task.Delay(answers ? network.Latency(caller.Host, host) * 2 : Timeout.InfiniteTimeSpan, caller.Clock, cancellationToken);
+        return true;
     }
 
     private TPort Connect<TPort>(string name, Func<Agent, object> service, Reason unreachable)

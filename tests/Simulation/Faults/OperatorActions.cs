@@ -1,5 +1,4 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
@@ -14,7 +13,7 @@ internal static class OperatorActions
         new("planned-failover", FailOverAsync) { Outage = Seconds(3) },
         new("forced-failover", scene => scene.Cluster.Operator.FailOverAsync(new() { Force = true })) { Applies = IsAutomatic },
         new("client-killed", KillClientAsync),
-        new("rolling-restart", scene => scene.Cluster.Operator.RunAsync(scope => new RestartOperation(scope, new()))),
+        new("rolling-restart", scene => scene.Cluster.Operator.RestartAsync()),
         new("new-primary-lost", LoseNewPrimaryAsync) { Outage = Seconds(45) },
         new("started-by-hand", StartByHandAsync),
         new("restarted-by-hand", RestartByHandAsync) { OnlyAlone = true, Outage = Seconds(8) },
@@ -43,6 +42,24 @@ internal static class OperatorActions
         scene.World.Trace?.Write("admin client", "killed");
         scene.Cluster.Operator.KillClients();
         await failover;
+        if (scene.IsAlone && !scene.Cluster.Operator.RunsLocally && !await StaysAvailableAsync(scene))
+        {
+            scene.World.Fail("the death of the client has delayed a failover that an agent runs");
+        }
+    }
+
+    private static async Task<bool> StaysAvailableAsync(Scene scene)
+    {
+        for (var end = scene.World.Now + Seconds(15); scene.World.Now < end;)
+        {
+            var since = scene.World.Now;
+            if (!await scene.World.UntilAsync(() => scene.Cluster.Poolers.Any(p => p.LastServed > since), Seconds(8)))
+            {
+                return false;
+            }
+        }
+
+        return true;
     }
 
     public static async Task LoseNewPrimaryAsync(Scene scene)

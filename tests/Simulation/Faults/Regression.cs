@@ -48,6 +48,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             ClusterSetup.Of(
                 3, Availability with { Method = SynchronousMethod.First }, failover: new() { PrimaryCrash = CrashPolicy.Failover }),
             new("stale-list-after-a-restore-of-etcd", RestoreBeforeListChangeAsync)),
+        .. DowntimeScenarios.All,
     ];
 
     private static async Task CrashBeforePromotionAsync(Scene scene)

@@ -12,7 +12,11 @@ internal static class StorageFaults
         new("etcd-restored", RestoreEtcdAsync) { DestroysState = true },
         new("disk-restored", scene => ReplaceDiskAsync(scene, scene.Snapshots.PickDisk(scene.Victim))) { DestroysState = true },
         new("disk-lost", scene => ReplaceDiskAsync(scene, null)) { DestroysState = true },
-        new("old-disk-started-at-boot", StartOldDiskAsync) { DestroysState = true, OnlyAlone = true },
+        new("old-disk-started-at-boot", StartOldDiskAsync)
+        {
+            // The standby lease expires before the host has booted. The server is then a second writer, which is a documented limit.
+            DestroysState = true, OnlyAlone = true, Applies = setup => setup.Config.Leader.StandbyLease == TimeSpan.Zero,
+        },
         new("write-cache-lost", LoseWriteCacheAsync) { DestroysState = true, OnlyAlone = true },
         new("old-standby-disk-and-primary-lost", RestoreStandbyAsync) { DestroysState = true, OnlyAlone = true },
         new("etcd-restored-after-a-change", RestoreAfterChangeAsync) { DestroysState = true, OnlyAlone = true, Weight = 4 },

@@ -46,6 +46,9 @@ internal sealed class SimulatedConsole(SimulatedProcess caller, Func<Pooler?> fi
         return new([DatabaseOf(pooler)], new(pooler.Running, pooler.Waiting, pooler.Running, "transaction", "1.24.0"));
     }
 
+    public async Task<IReadOnlyList<BusyServer>> ShowBusyServersAsync(CancellationToken cancellationToken) =>
+        [.. Enumerable.Range(1, (await ConnectAsync(cancellationToken)).Running).Select(pid => new BusyServer(pid, false))];
+
     public Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
     public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) => throw new NotSupportedException();

@@ -24,6 +24,9 @@ internal sealed class SimulatedKeeper : IPoolerAgent
 
     public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
 
+    public Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken) =>
+        _console.ShowBusyServersAsync(cancellationToken);
+
     public Task<PauseLease> PauseAsync(
         string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) =>
         Leases.PauseAsync(leaseId, holder, timeout, expiry, cancellationToken);

@@ -19,6 +19,8 @@ internal sealed class ProcessPort(ServerAccess access) : IServerProcess
         return exit.Task.WaitAsync(cancellationToken);
     }
 
+    public Task<bool> WaitForBackendCrashAsync(CancellationToken cancellationToken) => Task.FromResult(false);
+
     // Simulated clients do not tell a refused connection from one that waits.
     public IDisposable HoldListeners() => default(CancellationTokenRegistration);
 
@@ -41,6 +43,15 @@ internal sealed class ProcessPort(ServerAccess access) : IServerProcess
         if (!postmaster.Process.IsAlive)
         {
             throw access.Unavailable("ended while it was starting");
+        }
+    }
+
+    public async Task StartReadOnlyAsync(CancellationToken cancellationToken)
+    {
+        await access.BeginAsync("start read-only", cancellationToken);
+        if (Server is { Postmaster: null, Disk.Files: { Signal: Signal.Deposed, IsHalfRewound: false } })
+        {
+            Server.Spawn();
         }
     }
 

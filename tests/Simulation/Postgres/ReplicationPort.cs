@@ -63,6 +63,8 @@ internal sealed class ReplicationPort(ServerAccess access, ProcessPort process) 
         return standby.Receiver.Replayed.End;
     }
 
+    public Task EndReplayConflictsAsync(bool terminate, CancellationToken cancellationToken) => ConnectToStandbyAsync(cancellationToken);
+
     public async Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken)
     {
         await access.BeginAsync($"set synchronous_standby_names = '{value}'", cancellationToken);

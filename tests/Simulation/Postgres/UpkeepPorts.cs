@@ -37,6 +37,9 @@ internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplic
                 [.. upstreams.Select(u => new ConnectionTrial(u.Name, true, null))], []),
             cancellationToken);
 
+    public Task<long?> PrewarmAsync(UpstreamAddress source, CancellationToken cancellationToken) =>
+        AnswerAsync<long?>(null, cancellationToken);
+
     public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
         AnswerAsync(new UnloggedTables([], []), cancellationToken);
 

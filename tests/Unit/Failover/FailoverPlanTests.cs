@@ -17,7 +17,10 @@ public sealed class FailoverPlanTests
         Assert.Null(plan.Refusal);
         Assert.Equal(("pg01", "pg02", false), (plan.From, plan.To, plan.Forced));
         Assert.Equal(
-            ["lock", "recheck", "cascade", "checkpoint", "pause", "stop", "prove", "promote", "repoint", "resume", "publish", "follow"],
+            [
+                "lock", "recheck", "prewarm", "wait", "cascade", "checkpoint", "replay", "pause", "stop", "prove", "promote", "repoint",
+                "resume", "publish", "follow"
+            ],
             plan.Steps.Select(s => s.Name));
         Assert.Equal(["promote"], plan.Steps.Where(s => s.PointOfNoReturn).Select(s => s.Name));
         Assert.Equal("app,pg01", plan.Steps.Single(s => s.Name == "pause").Node);
@@ -419,7 +422,8 @@ public sealed class FailoverPlanTests
 
         Assert.Null(plan.Refusal);
         Assert.Equal(
-            ["lock", "recheck", "cascade", "checkpoint", "stop", "prove", "promote", "publish", "follow"], plan.Steps.Select(s => s.Name));
+            ["lock", "recheck", "prewarm", "cascade", "checkpoint", "replay", "stop", "prove", "promote", "publish", "follow"],
+            plan.Steps.Select(s => s.Name));
         var check = Assert.Single(plan.Checks, c => c.Name == "ClientsElsewhere");
         Assert.Equal(CheckStatus.Warning, check.Status);
         Assert.Contains(

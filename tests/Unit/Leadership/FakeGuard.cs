@@ -17,6 +17,11 @@ internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
 
     public bool IsArmed => Deadline is not null;
 
+    public bool CanFreeze => true;
+
+    /// <summary>Since the test's begin; null when there is none.</summary>
+    public TimeSpan? FreezeDeadline { get; private set; }
+
     public Task EnsureAsync(CancellationToken cancellationToken)
     {
         Ensured++;
@@ -24,6 +29,8 @@ internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
     }
 
     public void Arm(TimeSpan fromNow) => Deadline = time.GetElapsedTime(_began) + fromNow;
+
+    public void FreezeAfter(TimeSpan? fromNow) => FreezeDeadline = time.GetElapsedTime(_began) + fromNow;
 
     public void Disarm() => Deadline = null;
 }

@@ -46,6 +46,22 @@ public sealed class WriteProbeTests
     }
 
     [Fact]
+    public void Only_a_second_failure_in_a_row_means_that_the_disk_rejects_writes()
+    {
+        _directory.TryWriteAsync().Returns("full", null, "full", "full");
+        var probe = new WriteProbe(_directory, Interval, _time);
+
+        var seen = Enumerable.Range(0, 4).Select(_ =>
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            probe.Follow(Running with { Role = NodeRole.Primary });
+            return probe.IsRejected;
+        });
+
+        Assert.Equal([false, false, false, true], seen.ToArray());
+    }
+
+    [Fact]
     public void A_data_directory_without_a_server_is_not_written_to()
     {
         new WriteProbe(_directory, Interval, _time).Follow(new PostgresStatus { State = NodeState.Stopped });

@@ -15,7 +15,7 @@ public sealed class PacemakerFailoverPlanTests
         Assert.Null(plan.Refusal);
         Assert.Equal(("pg01", "pg03", false), (plan.From, plan.To, plan.Forced));
         Assert.Equal(
-            ["lock", "recheck", "checkpoint", "pause", "move", "promote", "repoint", "resume", "publish", "clear", "settle"],
+            ["lock", "recheck", "wait", "checkpoint", "pause", "move", "promote", "repoint", "resume", "publish", "clear", "settle"],
             plan.Steps.Select(s => s.Name));
         Assert.Equal(["promote"], plan.Steps.Where(s => s.PointOfNoReturn).Select(s => s.Name));
         Assert.Equal("pg01,pg02", plan.Steps[^1].Node);

@@ -73,6 +73,9 @@ internal sealed class FakeConsole : IPoolerConsole
     public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
         Task.FromResult<IReadOnlyList<PoolerServer>>([]);
 
+    public Task<IReadOnlyList<BusyServer>> ShowBusyServersAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<BusyServer>>([]);
+
     public Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken)
     {
         Record("kill " + string.Join(",", databases));

@@ -8,6 +8,7 @@ namespace PgCluster.Engine.Agent;
 /// The automatic failover, from the loss of the primary until the poolers are resumed.
 /// <code>
 /// old primary    1 pause     2 stop the server, release the lease         (or start it in place, and resume)
+///                            or the standbys revoke the lease (LeaseRevocation)
 /// each standby   3 pause, if the leader is silent      4 hold an election
 /// winner         5 pause     6 acquire the lease  7 promote, publish      8 resume
 /// the others     replicate from the winner as soon as it has the lease (LeaderWatch)
@@ -121,6 +122,11 @@ internal sealed class AutomaticFailover
 
     /// <summary>Resumes the poolers when this node is serving as the leader again and no failover is needed.</summary>
     public void OnPrimaryServes(PostgresStatus server) => _ = _pause.Apply(s => s.PrimaryServes(server.PostmasterPid));
+
+    /// <summary>
+    /// Step 8 for an old primary that learns of its replacement late. The new leader could not reach the poolers that this node has paused.
+    /// </summary>
+    public void OnSuccessorServes(string successor) => _ = _pause.Apply(s => s.SuccessorServes(successor));
 
     /// <summary>
     /// Steps 1 and 2 when the lease cannot be renewed. The pause matters: if only etcd is unreachable, clients still connect to this node.

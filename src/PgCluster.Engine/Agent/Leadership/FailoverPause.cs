@@ -40,8 +40,7 @@ internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig co
             {
                 PauseOrder.Pause => UntilPausedAsync(_held = Begin()),
                 PauseOrder.Resume when held is not null => Resume(held, null),
-                PauseOrder.ResumeOnThisNode => Resume(
-                    held is not null && before.Term == State.Term ? held : Begin(), new(new PrimaryAddress(self.Host, self.Port))),
+                PauseOrder.ResumeOnNewPrimary => Resume(held is not null && before.Term == State.Term ? held : Begin(), NewPrimary()),
                 _ => Nothing,
             };
         }
@@ -51,6 +50,12 @@ internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig co
     {
         await pause.WaitUntilPausedAsync();
         return "";
+    }
+
+    private PoolerTarget NewPrimary()
+    {
+        var primary = config.Nodes.FirstOrDefault(n => n.Name == State.Successor) ?? self;
+        return new(new PrimaryAddress(primary.Host, primary.Port));
     }
 
     private PromotionPause Begin()

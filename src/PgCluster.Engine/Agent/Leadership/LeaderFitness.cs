@@ -40,7 +40,9 @@ internal sealed class LeaderFitness(NodeContext node)
 
         var reports = await node.Store.GetReportsAsync(cancellationToken);
         NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
-        var why = isUnreachable ? "the health observers report that this node is unhealthy" : Overdue(server, deadline!.Value, others);
+        var why = isUnreachable ? "the health observers report that this node is unhealthy"
+            : node.DiskRejectsWrites && _stepAsides == 0 ? server.Evidence
+            : Overdue(server, deadline!.Value, others);
         return why is not null
             && new ElectionBallot(state).AssumeWatchdogArmed().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
             ? why

@@ -27,6 +27,12 @@ internal sealed partial class LeaderLease(
     /// <summary>Cancelled as soon as this node must stop acting as the leader. Already cancelled if it is not the leader.</summary>
     public CancellationToken Token => _hold is { } hold && IsUnexpired(hold) ? hold.Token : new CancellationToken(canceled: true);
 
+    /// <summary>True if the etcd lease is lost, so that only the promises of leader.failsafe keep this node the leader.</summary>
+    public bool DependsOnPromises => _hold?.Lease.Lost.IsCancellationRequested == true;
+
+    /// <summary>True if the server was stopped for an operation, and another node has since become the leader.</summary>
+    public bool HasYielded => _hold is { Yields: true, IsReplaced: true };
+
     /// <summary>The current term; null if this node is not the leader.</summary>
     public string? Term => _hold?.Record.Term;
 
@@ -107,6 +113,8 @@ internal sealed partial class LeaderLease(
                 cancellationToken);
             if (commit.Succeeded)
             {
+                // The standby lease of an earlier term can no longer be revoked.
+                guard.FreezeAfter(null);
                 if (hold.IsGuarded)
                 {
                     guard.Arm(timing.KillAfter - time.GetElapsedTime(lease.RenewedAt));
@@ -235,6 +243,7 @@ internal sealed partial class LeaderLease(
         }
 
         guard.Disarm();
+        guard.FreezeAfter(null);
     }
 
     /// <summary>

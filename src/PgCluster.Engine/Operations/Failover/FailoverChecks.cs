@@ -59,7 +59,8 @@ internal static class FailoverChecks
                 BlockerPolicy.Abort => "terminate these sessions, or use -BlockerPolicy Wait or Terminate",
                 _ => string.Create(
                     CultureInfo.InvariantCulture,
-                    $"the pause waits up to {options.PauseTimeout.TotalSeconds:0.###} s (failover.pause_timeout) for these transactions"),
+                    $"the failover waits up to {options.BlockerTimeout.TotalSeconds:0.###} s (failover.blocker_timeout) for those "
+                        + $"that use a pooler, while other clients are served"),
             }, Reason.BlockedBySessions);
     }
 
@@ -148,8 +149,8 @@ internal static class FailoverChecks
             ? new("PoolMode", request.BlockerPolicy == BlockerPolicy.Abort && pooler.Clients > 0 ? CheckStatus.Failed : CheckStatus.Warning,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"pooler {pooler.Name} uses session pooling, so the pause waits until its {pooler.Clients} clients disconnect"),
-                "use transaction pooling, or disconnect the clients", Reason.BlockedBySessions)
+                    $"pooler {pooler.Name} uses session pooling, so it cannot be paused until its {pooler.Clients} clients disconnect"),
+                "use transaction pooling, or disconnect the clients with -BlockerPolicy Terminate", Reason.BlockedBySessions)
             : new("PoolerReady", CheckStatus.Passed,
                 string.Create(
                     CultureInfo.InvariantCulture,

@@ -25,7 +25,9 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private string[] _toRepoint = [];
     private string[] _toPause = [];
     private IReadOnlyList<string> _notPaused = [];
+    private PlannedPause? _pause;
     private long _pausedAt;
+    private double? _pausedSeconds;
     private bool _areClientsElsewhere;
 
     /// <summary>The names in the caller's certificate; null without one.</summary>
@@ -52,6 +54,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private PoolerTarget Destination => new(new PrimaryAddress(Target.Host, Target.Port));
 
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck step has not run yet");
+
+    private PlannedPause Pause => _pause ??= new(Cluster, Plan.From!, Poolers, _toPause, Token, request.BlockerPolicy);
 
     public static FailoverOperation For(ClusterScope cluster, FailoverRequest request, IReadOnlyList<string>? certificate = null)
     {
@@ -81,9 +85,16 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             return await recheckNodes(ct);
         }));
 
-    protected void PauseStep() =>
-        Step(StepNames.Pause, "pause the poolers (clients wait)", _toPause, Options.PauseTimeout + TimeSpan.FromSeconds(1),
-            Guarded(ct => PauseAsync(_toPause, ct)), undo: ("resume the poolers", ct => ResumeAsync(_toPause, ct)));
+    protected void WaitStep() =>
+        Step(StepNames.Wait, "wait for sessions that would block the pause (other clients are served)", _toPause,
+            PlannedPause.StepTimeout(Options), Guarded(ct => Pause.WaitForBlockersAsync(ct)));
+
+    /// <param name="catchUp">Repeats the preparations if the pause is delayed; null for none.</param>
+    protected void PauseStep(Func<CancellationToken, Task>? catchUp = null) =>
+        Step(StepNames.Pause, "pause the poolers (clients wait)", _toPause,
+            Plan.Forced ? Options.PauseTimeout + TimeSpan.FromSeconds(1) : PlannedPause.StepTimeout(Options),
+            Guarded(ct => Plan.Forced ? ForcePauseAsync(ct) : PauseAsync(catchUp ?? (_ => Task.CompletedTask), ct)),
+            undo: ("resume the poolers", ct => ResumeAsync(_toPause, ct)));
 
     protected void ResumeSteps()
     {
@@ -104,7 +115,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         using var deadline = new CancellationTokenSource(Timeout.InfiniteTimeSpan, Time);
         (_deadline, Primary) = (deadline, Plan.From);
         var report = await base.RunStepsAsync(observer, cancellationToken);
-        return report with { NewPrimary = Primary, Timeline = Promotion?.Timeline ?? 0, SwitchLsn = Shutdown?.CheckpointLsn.ToString() };
+        return report with
+        {
+            NewPrimary = Primary,
+            Timeline = Promotion?.Timeline ?? 0,
+            SwitchLsn = Shutdown?.CheckpointLsn.ToString(),
+            PausedSeconds = _pausedSeconds ?? report.PausedSeconds,
+        };
     }
 
     /// <summary>Also fails the step when the shared deadline passes.</summary>
@@ -184,61 +201,33 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         }
     }
 
-    private async Task<string> PauseAsync(string[] poolers, CancellationToken cancellationToken)
+    private async Task<string> PauseAsync(Func<CancellationToken, Task> catchUp, CancellationToken cancellationToken)
     {
-        _pausedAt = Time.GetTimestamp();
-        _deadline!.CancelAfter(Options.PauseTimeout + Options.MigrateTimeout);
-        var pauses = string.Create(CultureInfo.InvariantCulture, $"poolers paused for at most {Options.PauseExpiry.TotalSeconds:0.###} s");
-        if (Plan.Forced)
-        {
-            _notPaused = await Poolers.TryPauseAsync(poolers, Plan.Id, Actor, Options, cancellationToken);
-            return $"{poolers.Length - _notPaused.Count} {pauses}"
-                + string.Concat(_notPaused.Select(name => $"; {name} was not paused because its transactions still wait for {Plan.From}"));
-        }
-
-        using var pauseDone = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var terminate = request.BlockerPolicy == BlockerPolicy.Terminate
-            ? TerminateBlockersAsync(pauseDone.Token, cancellationToken)
-            : Task.FromResult(0);
         try
         {
-            await Poolers.PauseAsync(poolers, Plan.Id, Actor, Options, cancellationToken);
+            return await Pause.PauseAsync(Plan.Id, Actor, catchUp, cancellationToken);
         }
         finally
         {
-            await pauseDone.CancelAsync();
+            StartDeadline(Pause.AttemptedAt == 0 ? Time.GetTimestamp() : Pause.AttemptedAt);
         }
-
-        var terminated = await terminate;
-        return $"{poolers.Length} {pauses}{(terminated > 0 ? $"; {terminated} sessions terminated" : "")}";
     }
 
-    /// <summary>Terminates the transactions that are still open after half of failover.pause_timeout, and returns their number.</summary>
-    /// <param name="paused">Cancels the wait when every pooler is paused before then.</param>
-    /// <param name="cancellationToken">
-    /// Cancels the termination. <paramref name="paused"/> must not: the first terminated session may complete the pause, and the count
-    /// would be lost.
-    /// </param>
-    private async Task<int> TerminateBlockersAsync(CancellationToken paused, CancellationToken cancellationToken)
+    private async Task<string> ForcePauseAsync(CancellationToken cancellationToken)
     {
-        var agent = Peers.Node(Plan.From!);
-        IReadOnlyList<PauseBlocker> blockers;
-        try
-        {
-            await Task.Delay(Options.PauseTimeout / 2, Time, paused);
-            blockers = await agent.GetOpenTransactionsAsync(Options.PauseTimeout / 2, paused);
-        }
-        catch (OperationCanceledException)
-        {
-            return 0;
-        }
-        catch (PgClusterException e) when (e.Reason == Reason.ForeignAgent)
-        {
-            // The plan has already warned that this agent cannot list sessions.
-            return 0;
-        }
+        StartDeadline(Time.GetTimestamp());
+        _notPaused = await Poolers.TryPauseAsync(_toPause, Plan.Id, Actor, Options, cancellationToken);
+        return string.Create(
+                CultureInfo.InvariantCulture,
+                $"{_toPause.Length - _notPaused.Count} poolers paused for at most {Options.PauseExpiry.TotalSeconds:0.###} s")
+            + string.Concat(_notPaused.Select(name => $"; {name} was not paused because its transactions still wait for {Plan.From}"));
+    }
 
-        return blockers.Count == 0 ? 0 : await agent.TerminateSessionsAsync(Token, [.. blockers.Select(b => b.Pid)], cancellationToken);
+    private void StartDeadline(long pausedAt)
+    {
+        _pausedAt = pausedAt;
+        var left = Options.PauseTimeout + Options.MigrateTimeout - Time.GetElapsedTime(pausedAt);
+        _deadline!.CancelAfter(left > TimeSpan.Zero ? left : TimeSpan.Zero);
     }
 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken) =>
@@ -302,9 +291,11 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         return detail;
     }
 
-    private string SincePaused(string what) =>
-        string.Create(
-            CultureInfo.InvariantCulture, $"{what}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
+    private string SincePaused(string what)
+    {
+        _pausedSeconds = _pausedAt == 0 ? 0 : Time.GetElapsedTime(_pausedAt).TotalSeconds;
+        return string.Create(CultureInfo.InvariantCulture, $"{what}, {_pausedSeconds * 1000:0} ms after the pause began");
+    }
 
     /// <summary>Returns the proxy's explanation of why its pooler has not been repointed.</summary>
     private async Task<string> ExplainDelayAsync(string pooler)

@@ -44,7 +44,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             [node], Options.HealthCheckTimeout, Guarded(SuspendAsync), undo: ("return the node to service", PutBackAsync));
         if (Plan.To is not null)
         {
-            var budget = Options.LockTimeout + Options.PauseTimeout + Options.MigrateTimeout + (Options.FollowTimeout * 2)
+            var budget = Options.LockTimeout + PlannedPause.StepTimeout(Options) + Options.MigrateTimeout + (Options.FollowTimeout * 2)
                 + Options.UndoTimeout;
             Step(StepNames.Failover, $"move the primary from {node} to {Plan.To}", [node], budget, Guarded(FailOverAsync));
         }

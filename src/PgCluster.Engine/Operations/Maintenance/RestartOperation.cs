@@ -13,13 +13,16 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     private PoolerGroup? _poolers;
     private LeaderRecord? _leader;
     private int _synchronous;
-    private long _pausedAt;
+    private PlannedPause? _pause;
+    private double? _pausedSeconds;
 
     protected override string NothingToDo => "there is nothing to restart";
 
     private string Primary => Plan.From!;
 
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck step has not run yet");
+
+    private PlannedPause Pause => _pause ?? throw new InvalidOperationException("the recheck step has not run yet");
 
     // An automatic failover in this term pauses under the same id. If the primary does not come back, the next leader can therefore
     // resume the poolers.
@@ -41,7 +44,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         var report = await base.RunStepsAsync(observer, cancellationToken);
-        return report with { NewPrimary = await LeaderNowAsync() ?? Primary };
+        return report with { NewPrimary = await LeaderNowAsync() ?? Primary, PausedSeconds = _pausedSeconds ?? report.PausedSeconds };
     }
 
     private void AddSteps(ClusterView view, RestartSequence sequence)
@@ -60,9 +63,12 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         {
             if (node == Primary)
             {
+                Step(StepNames.Wait, "wait for sessions that would block the pause (other clients are served)", poolers,
+                    PlannedPause.StepTimeout(Options), Guarded(ct => Pause.WaitForBlockersAsync(ct)));
                 CheckpointStep(node);
-                Step(StepNames.Pause, "pause the poolers (clients wait)", poolers, Options.PauseTimeout + TimeSpan.FromSeconds(1),
-                    Guarded(ct => PauseAsync(poolers, ct)), undo: ("resume the poolers", ct => ResumeAsync(poolers, ct)));
+                Step(StepNames.Pause, "pause the poolers (clients wait)", poolers, PlannedPause.StepTimeout(Options),
+                    Guarded(ct => Pause.PauseAsync(PauseId, Actor, token => CheckpointAsync(node, token), ct)),
+                    undo: ("resume the poolers", ct => ResumeAsync(poolers, ct)));
             }
 
             Step(StepNames.Restart, $"restart {node}: {why}", [node], ToRestart, _ => RestartAsync(node), lasting: true);
@@ -104,6 +110,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         }
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
+        _pause = new(Cluster, Primary, _poolers, toPause, Token, BlockerPolicy.Wait);
         var redirect = await Store.GetRedirectAsync(cancellationToken);
         if (Plan.Targets.Contains(Primary) && redirect is not { PointsOutsideCluster: true })
         {
@@ -123,14 +130,6 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         return $"{Primary} is the leader, and all nodes to restart are running";
     }
 
-    private async Task<string> PauseAsync(string[] poolers, CancellationToken cancellationToken)
-    {
-        _pausedAt = Time.GetTimestamp();
-        await Poolers.PauseAsync(poolers, PauseId, Actor, Options, cancellationToken);
-        return string.Create(
-            CultureInfo.InvariantCulture, $"{poolers.Length} poolers paused for at most {Options.PauseExpiry.TotalSeconds:0.###} s");
-    }
-
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
     {
         var now = await Store.GetLeaderAsync(cancellationToken);
@@ -140,8 +139,8 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         }
 
         var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken);
-        return string.Create(
-            CultureInfo.InvariantCulture, $"{resumed}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
+        _pausedSeconds = Pause.AttemptedAt == 0 ? 0 : Time.GetElapsedTime(Pause.AttemptedAt).TotalSeconds;
+        return string.Create(CultureInfo.InvariantCulture, $"{resumed}, {_pausedSeconds * 1000:0} ms after the pause began");
     }
 
     /// <summary>

@@ -25,6 +25,8 @@ internal static class CertificateRoles
     private const string NodeAgent = "pgcluster.v1.NodeAgent/";
     private const string PoolerKeeper = "pgcluster.v1.PoolerKeeper/";
     private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
+    private const string RenewGrant = "pgcluster.v1.LeaseGrantor/RenewGrant";
+    private const string GetRevokedGrant = "pgcluster.v1.LeaseGrantor/GetRevokedGrant";
 
     private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons",
@@ -32,14 +34,15 @@ internal static class CertificateRoles
         "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
-        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch");
+        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant);
 
-    // They look at what readers may not see, and leave all as it is.
+    // These calls are not for readers, but are not logged: they change nothing, or are made several times a second.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions",
         NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
-        "pgcluster.v1.Diagnostics/GetLog");
+        "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
+        GetRevokedGrant);
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

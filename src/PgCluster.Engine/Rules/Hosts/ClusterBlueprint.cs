@@ -63,6 +63,10 @@ internal sealed record ClusterBlueprint(
             key_file = "tls/host.key"
             operators = ["{Operator}"]
 
+            [leader]
+            failsafe = true
+            standby_lease = "{DurationText.Format(LeaderConfig.OfNewCluster.StandbyLease)}"
+
             [postgres]
             bin_directory = "{BinDirectoryOf(PostgresVersion)}"
             database = {TomlText.Quote(Database)}

@@ -29,6 +29,9 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     /// <summary>Why its server may have acknowledged commits that no standby has; null when no reason is known.</summary>
     public IReadOnlyList<string>? DurabilityGaps { get; init; }
 
+    /// <summary>True when the standbys ended the term, and wrote <see cref="Left"/>; otherwise null.</summary>
+    public bool? IsRevoked { get; init; }
+
     /// <summary>
     /// True when its server may still run: no watchdog was armed, and it did not release the lease. A leader releases the lease only after
     /// its server has stopped.
@@ -57,7 +60,7 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     /// <param name="previous">The record that it replaces; null when there is none.</param>
     public static LastLeader Resumed(string node, int timeline, Lsn? lsn, LastLeader? previous) =>
         previous is not null && previous.Node == node && previous.Timeline >= timeline
-            ? previous with { Lsn = lsn > previous.Lsn ? lsn : previous.Lsn ?? lsn, Left = null }
+            ? previous with { Lsn = lsn > previous.Lsn ? lsn : previous.Lsn ?? lsn, Left = null, IsRevoked = null }
             : Promoted(node, timeline, lsn, previous);
 
     /// <summary>Serializes the record for etcd.</summary>

@@ -29,6 +29,11 @@ internal sealed record PoolerDatabase(
 /// <param name="Client">PgBouncer's id of the linked client; empty for none.</param>
 internal sealed record PoolerServer(string Database, string Address, int Port, bool InUse, string Client = "");
 
+/// <summary>A server connection that a client is using, and that a pause would therefore wait for.</summary>
+/// <param name="Pid">The process id of its backend.</param>
+/// <param name="IsSessionPooled">True if the client keeps the connection until it disconnects.</param>
+internal sealed record BusyServer(int Pid, bool IsSessionPooled);
+
 /// <summary>A pooler's connection counts and configuration.</summary>
 /// <param name="ClientsActive">Clients linked to a server connection or idle.</param>
 /// <param name="ClientsWaiting">Clients that wait for a server connection.</param>

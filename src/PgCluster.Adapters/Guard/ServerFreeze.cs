@@ -1,0 +1,70 @@
+using System.Globalization;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Guard;
+
+/// <summary>Freezes the server while its standby lease is expired, and lets it continue when the lease is renewed or withdrawn.</summary>
+internal sealed class ServerFreeze(SoftwareWatchdogFile file, string dataDirectory, TextWriter log, TimeProvider time)
+{
+    // Clients wait while the server is frozen.
+    private static readonly TimeSpan FrozenInterval = TimeSpan.FromMilliseconds(20);
+
+    private ProcessIdentity? _postmaster;
+
+    /// <summary>Applies the deadline. Returns the time until the next call is due; null if there is no deadline.</summary>
+    public TimeSpan? Turn()
+    {
+        var deadline = file.Deadline > 0 ? file.FreezeDeadline : 0;
+        var left = TimeSpan.FromTicks((deadline - BootClock.NowNanoseconds) / 100);
+        if (deadline > 0 && left <= TimeSpan.Zero)
+        {
+            Freeze();
+            return FrozenInterval;
+        }
+
+        if (file.IsFrozen)
+        {
+            var continued = DataDirectoryProcesses.FindAll(dataDirectory).Count(process => process.Signal(UnixSignal.Continue));
+            file.IsFrozen = false;
+            Log(continued, "continued", "the standby lease was renewed or withdrawn");
+        }
+
+        return deadline > 0 ? left : null;
+    }
+
+    private void Freeze()
+    {
+        // Another program may have started the server since it was frozen.
+        var postmaster = DataDirectoryProcesses.FindPostmaster(dataDirectory);
+        if (file.IsFrozen && postmaster == _postmaster)
+        {
+            return;
+        }
+
+        // The postmaster first, so that it starts no more backends. One that it was just starting is found by the second pass.
+        (file.IsFrozen, _postmaster) = (true, postmaster);
+        postmaster?.Signal(UnixSignal.Stop);
+        FreezeAll();
+        Log(FreezeAll(), "froze", "the agent did not renew the standby lease in time");
+    }
+
+    private int FreezeAll() => DataDirectoryProcesses.FindAll(dataDirectory).Count(process => process.Signal(UnixSignal.Stop));
+
+    private void Log(int processes, string what, string why)
+    {
+        try
+        {
+            if (processes > 0)
+            {
+                log.WriteLine(string.Create(
+                    CultureInfo.InvariantCulture, $"{time.GetUtcNow():O} pgcluster guard: {what} PostgreSQL in {dataDirectory}: {why}"));
+                log.Flush();
+            }
+        }
+        catch (IOException)
+        {
+            // A full disk must not end the software watchdog.
+        }
+    }
+}

@@ -1,0 +1,20 @@
+using Grpc.Core;
+using PgCluster.Engine.Ports;
+using PgCluster.Protos.V1;
+
+namespace PgCluster.Agent.Services;
+
+/// <summary>Serves this agent's grant of the standby lease.</summary>
+internal sealed class LeaseGrantorService(ILeaseGrantor grantor) : LeaseGrantor.LeaseGrantorBase
+{
+    public override async Task<GrantResponse> RenewGrant(RenewGrantRequest request, ServerCallContext context)
+    {
+        var length = TimeSpan.FromMilliseconds(request.LengthMs);
+        return length > TimeSpan.Zero && length <= TimeSpan.FromDays(1)
+            ? new() { Grant = await grantor.RenewGrantAsync(request.Leader, length, context.CancellationToken) }
+            : throw new PgClusterException(Reason.InvalidArgument, "the length of a grant must be greater than zero and at most one day");
+    }
+
+    public override async Task<GrantResponse> GetRevokedGrant(GetRevokedGrantRequest request, ServerCallContext context) =>
+        new() { Grant = await grantor.GetRevokedGrantAsync(context.CancellationToken) ?? "" };
+}

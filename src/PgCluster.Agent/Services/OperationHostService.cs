@@ -1,0 +1,28 @@
+using Grpc.Core;
+using PgCluster.Agent.Grpc;
+using PgCluster.Engine.State;
+using PgCluster.Protos.V1;
+
+namespace PgCluster.Agent.Services;
+
+/// <summary>Serves the operations that this agent runs for clients.</summary>
+internal sealed class OperationHostService(Engine.Operations.OperationHost host) : OperationHost.OperationHostBase
+{
+    public override async Task<StartOperationResponse> StartOperation(StartOperationRequest request, ServerCallContext context) => new()
+    {
+        Started = OperationOrder.FromJson(request.OrderJson) is { } order
+            && await host.StartAsync(order, CallerAccess.NamesOf(context)?[0], context.CancellationToken),
+    };
+
+    public override async Task<WatchOperationResponse> WatchOperation(WatchOperationRequest request, ServerCallContext context)
+    {
+        var status = await host.WatchAsync(request.Id.Length > 0 ? request.Id : null, request.KnownEvents, context.CancellationToken);
+        return new() { ProgressJson = status?.ToJson() ?? "" };
+    }
+
+    public override async Task<CancelOperationResponse> CancelOperation(CancelOperationRequest request, ServerCallContext context)
+    {
+        await host.CancelAsync(request.Id, context.CancellationToken);
+        return new();
+    }
+}

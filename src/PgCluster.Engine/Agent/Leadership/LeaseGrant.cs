@@ -1,0 +1,58 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// This agent's grant of the standby lease. A revoked id is never returned by a renewal again, and neither is the id of an earlier agent
+/// process. A revocation is therefore permanent, without anything being written to disk.
+/// </summary>
+internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILeaseGrantor
+{
+    private readonly Lock _sync = new();
+    private GrantRenewal? _latest;
+    private GrantRenewal? _revoked;
+
+    /// <summary>The latest renewal; null before the first, and after a revocation.</summary>
+    public GrantRenewal? Latest => Volatile.Read(ref _latest);
+
+    /// <summary>
+    /// The revoked grant; null if there is none. It is reported only until the leader lease would have expired, so that a record from a
+    /// restored etcd cannot match it.
+    /// </summary>
+    public GrantRenewal? Revoked => Volatile.Read(ref _revoked) is { } grant && time.GetElapsedTime(grant.At) < leaderTtl ? grant : null;
+
+    public Task<string> RenewGrantAsync(string leader, TimeSpan length, CancellationToken cancellationToken)
+    {
+        lock (_sync)
+        {
+            // A promise to an earlier leader may have been longer.
+            var promised = _latest is null ? TimeSpan.Zero : _latest.Timing.Length - time.GetElapsedTime(_latest.At);
+            var id = _latest?.Id ?? Guid.CreateVersion7(time.GetUtcNow()).ToString("n");
+            _latest = new(id, leader, new(promised > length ? promised : length), time.GetTimestamp());
+            return Task.FromResult(id);
+        }
+    }
+
+    public Task<string?> GetRevokedGrantAsync(CancellationToken cancellationToken) => Task.FromResult(Revoked?.Id);
+
+    /// <summary>Revokes the grant, unless it has been renewed since <paramref name="last"/> or that renewal has not expired.</summary>
+    public bool TryRevoke(GrantRenewal last)
+    {
+        lock (_sync)
+        {
+            if (!ReferenceEquals(last, _latest) || time.GetElapsedTime(last.At) < last.Timing.Length)
+            {
+                return false;
+            }
+
+            (_revoked, _latest) = (last, null);
+            return true;
+        }
+    }
+}
+
+/// <param name="Id">The id of the grant.</param>
+/// <param name="Leader">The node that requested the renewal.</param>
+/// <param name="At">The timestamp of the request's arrival.</param>
+internal sealed record GrantRenewal(string Id, string Leader, StandbyLeaseTiming Timing, long At);

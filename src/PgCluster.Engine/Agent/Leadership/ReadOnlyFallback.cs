@@ -1,0 +1,54 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// Runs a primary that has stepped down as a read-only server while etcd is unavailable, as long as <see cref="ReadOnlyRule"/> allows it.
+/// The first round that can read etcd stops the server again (<see cref="NodeAction.StopDeposed"/>).
+/// </summary>
+internal sealed class ReadOnlyFallback(NodeContext node, NodeStepDown stepDown)
+{
+    private bool _hasStarted;
+
+    /// <summary>Called after a round that has read etcd. The server is started at most once in each outage.</summary>
+    public void Reset() => _hasStarted = false;
+
+    /// <summary>Called with the gate, after a round that could not read etcd.</summary>
+    public async Task ApplyAsync(CancellationToken cancellationToken)
+    {
+        if (node.Status is not { Deposed: true } server || node.Lease.IsHeld || node.Report.IsAlive || node.Jobs.Current is not null
+            || node.Intent is not { StoppedByAgent: true, StoppedFor: null } || !stepDown.Unfinished.IsCompleted)
+        {
+            return;
+        }
+
+        var others = await Task.WhenAll(
+            node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(n => AskAsync(n.Name, cancellationToken)));
+        var isCurrent = ReadOnlyRule.IsCurrent(server, others);
+        if (isCurrent && server.PostmasterPid == 0 && !_hasStarted)
+        {
+            _hasStarted = true;
+            NodeLog.ServingReads(node.Logger);
+            await node.Server.Process.StartReadOnlyAsync(cancellationToken);
+        }
+        else if (!isCurrent && server.PostmasterPid != 0)
+        {
+            _hasStarted = false;
+            await stepDown.RunAsync("another node may have been promoted, so reads could return outdated data");
+        }
+    }
+
+    private async Task<PostgresStatus?> AskAsync(string name, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(node.Config.Failover.HealthCheckTimeout, node.Time, cancellationToken);
+        try
+        {
+            return (await node.Peers.Node(name).GetStatusAsync(limit.Token)).Postgres;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,268 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// The leader's side of leader.standby_lease. From the moment a <see cref="StandbyLeaseRecord"/> may be in etcd until it is certainly
+/// withdrawn or its term is over, the software watchdog freezes the server unless the recorded grants are renewed in time. A leader whose
+/// renewals are late withdraws the lease, and depends only on leader.ttl for a while.
+/// </summary>
+internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, ISoftwareWatchdog guard, ILogger logger)
+{
+    private static readonly IReadOnlyDictionary<string, string> NoGrants = new Dictionary<string, string>();
+
+    private readonly StandbyLeaseTiming _timing = new(node.Config.Leader.StandbyLease);
+    private readonly Lock _sync = new();
+    private readonly Dictionary<string, Task> _requests = [];
+
+    // The latest grant of each node, and when its latest successful renewal was sent.
+    private readonly Dictionary<string, (string Grant, long SentAt)> _renewals = [];
+
+    // The record that the standbys may act on, and the time from which its current lease counts.
+    private StandbyLeaseRecord? _binding;
+    private long _renewedAt;
+    private bool _isInDoubt;
+    private long? _lateAt;
+    private volatile bool _isRetired;
+
+    private IEnumerable<string> Others => node.Config.Nodes.Select(n => n.Name).Where(name => name != node.Self.Name);
+
+    // The standbys use the lease only for a failover that loses no commit.
+    private bool IsWanted => !_isRetired && node.Lease is { IsHeld: true, Enforced: true, HasYielded: false }
+        && leader.LastServing is { Policy.Count: > 0, Server.DurabilityGaps: null or [] } && guard.CanFreeze;
+
+    /// <summary>Runs until cancelled. It then withdraws the lease, so that the server is not frozen while no agent runs.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        await MaintainAsync(() => _timing.Length > TimeSpan.Zero, cancellationToken);
+        Retire();
+        using var limit = new CancellationTokenSource(_timing.Length, node.Time);
+        await MaintainAsync(() => _binding is not null, limit.Token);
+    }
+
+    /// <summary>Withdraws the lease soon, and permanently.</summary>
+    public void Retire() => _isRetired = true;
+
+    /// <summary>Takes the record that a round has read. A restore of etcd can bring back one that was withdrawn.</summary>
+    public void Saw(StandbyLeaseRecord? recorded)
+    {
+        lock (_sync)
+        {
+            _isInDoubt |= recorded is not null && recorded.Term == node.Lease.Term && !(_binding is { } own && Agree(own, recorded.Grants));
+        }
+    }
+
+    private static bool Agree(StandbyLeaseRecord record, IReadOnlyDictionary<string, string> grants) =>
+        record.Grants.Count == grants.Count && !grants.Except(record.Grants).Any();
+
+    private async Task MaintainAsync(Func<bool> continues, CancellationToken cancellationToken)
+    {
+        var changing = Task.CompletedTask;
+        while (continues() && !cancellationToken.IsCancellationRequested)
+        {
+            ForgetEndedTerm();
+            if (IsWanted || _binding is not null || _isInDoubt)
+            {
+                Renew(cancellationToken);
+                changing = changing.IsCompleted ? ChangeAsync(cancellationToken) : changing;
+            }
+
+            // Do not wait out the interval after the last withdrawal, because a handoff waits for it.
+            var interval = Task.Delay(_timing.RenewalInterval, node.Time, cancellationToken);
+            await Task.WhenAny(interval, changing);
+            await (continues() ? interval : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await changing;
+    }
+
+    private void ForgetEndedTerm()
+    {
+        lock (_sync)
+        {
+            // The term is also null while this node acquires the lease again, which may fail. The watchdog stays armed meanwhile.
+            var term = node.Lease.Term;
+            var hasEnded = (term is null && !guard.IsArmed) || node.Lease.HasYielded;
+            if (_binding is not null && (hasEnded || (term ?? _binding.Term) != _binding.Term))
+            {
+                Unbind();
+            }
+
+            if (hasEnded)
+            {
+                _renewals.Clear();
+                (_lateAt, _isInDoubt) = (null, false);
+            }
+        }
+    }
+
+    private void Unbind()
+    {
+        _binding = null;
+        guard.FreezeAfter(null);
+    }
+
+    private void Renew(CancellationToken cancellationToken)
+    {
+        foreach (var name in Others.Where(name => _requests.GetValueOrDefault(name)?.IsCompleted != false))
+        {
+            _requests[name] = RenewAsync(name, cancellationToken);
+        }
+    }
+
+    private async Task RenewAsync(string name, CancellationToken cancellationToken)
+    {
+        var sentAt = node.Time.GetTimestamp();
+        using var limit = new TimeLimit(_timing.LateAfter, node.Time, cancellationToken);
+        try
+        {
+            var grant = await node.Peers.Grantor(name).RenewGrantAsync(node.Self.Name, _timing.Length, limit.Token);
+            lock (_sync)
+            {
+                _lateAt = IsLate ? node.Time.GetTimestamp() : _lateAt;
+                _renewals[name] = (grant, sentAt);
+                Extend();
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // The health observers report a node that does not respond.
+        }
+    }
+
+    /// <summary>True if the recorded lease is late. While there is none, true if no standby has renewed its grant in time.</summary>
+    private bool IsLate => (_binding is not null || _renewals.Count > 0)
+        && node.Time.GetElapsedTime(_binding is not null ? _renewedAt : _renewals.Values.Max(r => r.SentAt)) > _timing.LateAfter;
+
+    private void Extend()
+    {
+        if (_binding is { } record)
+        {
+            _renewedAt = Math.Max(_renewedAt, RenewedAt(record));
+            guard.FreezeAfter(_timing.FreezeAfter - node.Time.GetElapsedTime(_renewedAt));
+        }
+    }
+
+    /// <summary>The latest time since which enough of the recorded grants have been renewed.</summary>
+    private long RenewedAt(StandbyLeaseRecord record) => _renewals.Where(r => record.Grants.GetValueOrDefault(r.Key) == r.Value.Grant)
+        .Select(r => r.Value.SentAt).Append(long.MinValue).OrderDescending().Take(record.RenewalsNeeded).Last();
+
+    private Dictionary<string, string> GrantsRenewedWithin(TimeSpan age) =>
+        _renewals.Where(r => node.Time.GetElapsedTime(r.Value.SentAt) <= age).ToDictionary(r => r.Key, r => r.Value.Grant);
+
+    private async Task ChangeAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (await WhyWithdrawAsync(cancellationToken) is { } why)
+            {
+                await WithdrawAsync(why, cancellationToken);
+            }
+            else if (_binding is null && IsWanted)
+            {
+                await RecordAsync(cancellationToken);
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // The rounds report an unavailable etcd. A record that may have been written stays binding.
+        }
+    }
+
+    private async Task<string?> WhyWithdrawAsync(CancellationToken cancellationToken)
+    {
+        StandbyLeaseRecord record;
+        lock (_sync)
+        {
+            if (_binding is null || !IsLate)
+            {
+                return _isInDoubt ? "its record in etcd is uncertain"
+                    : _binding is null ? null
+                    : !IsWanted ? "the agent is stopping, automatic failover is off, or commits do not wait for a standby"
+                    : _lateAt is not null ? "a renewal was late"
+                    : !Agree(_binding, GrantsRenewedWithin(_timing.Patience)) ? "the standbys have changed"
+                    : null;
+            }
+
+            (record, _lateAt) = (_binding, node.Time.GetTimestamp());
+        }
+
+        // An isolated leader waits, so that the standbys can replace it while they have every commit.
+        var answers = await Task.WhenAll(
+            record.Grants.Keys.Select(name => node.HostAnswersAsync(name, _timing.RenewalInterval, cancellationToken)));
+        return answers.Count(answered => answered) >= record.RenewalsNeeded ? "a renewal was late"
+            : node.Time.GetElapsedTime(_renewedAt) > _timing.IsolatedUntil ? "the standbys are unreachable"
+            : null;
+    }
+
+    private async Task WithdrawAsync(string why, CancellationToken cancellationToken)
+    {
+        if (await WriteAsync(() => NoGrants, cancellationToken))
+        {
+            lock (_sync)
+            {
+                Unbind();
+                _isInDoubt = false;
+            }
+
+            LogWithdrawn(node.Self.Name, why);
+        }
+    }
+
+    private async Task RecordAsync(CancellationToken cancellationToken)
+    {
+        lock (_sync)
+        {
+            _lateAt = _lateAt is { } at && node.Time.GetElapsedTime(at) < StandbyLeaseTiming.Probation ? at : null;
+            if (_lateAt is not null || GrantsRenewedWithin(_timing.LateAfter).Count == 0)
+            {
+                return;
+            }
+        }
+
+        var term = node.Lease.Term;
+        if (await WriteAsync(Bind, cancellationToken) && _binding is { } record)
+        {
+            _isInDoubt = false;
+            LogRecorded(node.Self.Name, record.Grants.Count);
+        }
+
+        IReadOnlyDictionary<string, string>? Bind()
+        {
+            lock (_sync)
+            {
+                var grants = GrantsRenewedWithin(_timing.LateAfter);
+                if (grants.Count == 0 || term is null || term != node.Lease.Term)
+                {
+                    return null;
+                }
+
+                (_binding, _renewedAt, _isInDoubt) = (new(term, grants), long.MinValue, true);
+                Extend();
+                return grants;
+            }
+        }
+    }
+
+    /// <summary>Each write requires the key to be unchanged, so that one that timed out cannot take effect after a later one.</summary>
+    /// <param name="grants">Called immediately before the write. Returns null to write nothing.</param>
+    private async Task<bool> WriteAsync(Func<IReadOnlyDictionary<string, string>?> grants, CancellationToken cancellationToken)
+    {
+        var (term, holding) = (node.Lease.Term, node.Lease.Holding);
+        var entry = await node.Store.GetAsync(StoreKeys.StandbyLease, cancellationToken);
+        return term is not null && holding is not null && grants() is { } value
+            && (await node.Store.CommitAsync(
+                [holding, StoreCondition.Unchanged(StoreKeys.StandbyLease, entry)],
+                [new StoreOperation.Put(StoreKeys.StandbyLease, new StandbyLeaseRecord(term, value).ToJson())],
+                cancellationToken)).Succeeded;
+    }
+
+    [LoggerMessage(2105, LogLevel.Information, "{Node} holds the standby lease; standbys that grant it: {Standbys}")]
+    private partial void LogRecorded(string node, int standbys);
+
+    [LoggerMessage(2106, LogLevel.Information, "{Node} withdrew the standby lease, so only leader.ttl applies for now: {Why}")]
+    private partial void LogWithdrawn(string node, string why);
+}

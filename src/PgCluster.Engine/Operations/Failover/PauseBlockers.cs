@@ -1,0 +1,49 @@
+using System.Globalization;
+using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Finds the sessions on the primary that would keep a pooler from pausing in time.</summary>
+internal static class PauseBlockers
+{
+    private const int MostNamed = 5;
+
+    /// <summary>
+    /// Returns the sessions of these poolers that have an old transaction or belong to a session pool. If a pooler cannot list its
+    /// sessions, every old transaction counts.
+    /// </summary>
+    public static async Task<IReadOnlyList<ServerSession>> FindAsync(
+        ICommonNodeAgent primary, PoolerGroup group, IEnumerable<string> poolers, TimeSpan olderThan, CancellationToken cancellationToken)
+    {
+        var lists = await Task.WhenAll(poolers.Select(ListAsync));
+        BusyServer[] busy = [.. lists.SelectMany(list => list ?? [])];
+        var old = (await primary.GetOpenTransactionsAsync(olderThan, cancellationToken))
+            .Where(session => lists.Contains(null) || busy.Any(server => server.Pid == session.Pid));
+        var held = !busy.Any(server => server.IsSessionPooled) ? []
+            : (await primary.GetSessionsAsync(cancellationToken)).Where(session => busy.Contains(new(session.Pid, IsSessionPooled: true)));
+        return [.. held.Concat<ServerSession>(old).DistinctBy(session => session.Pid)];
+
+        async Task<IReadOnlyList<BusyServer>?> ListAsync(string pooler)
+        {
+            try
+            {
+                return await group.Keeper(pooler).GetBusyServersAsync(cancellationToken);
+            }
+            catch (PgClusterException)
+            {
+                return null;
+            }
+        }
+    }
+
+    public static string Describe(IReadOnlyList<ServerSession> sessions) =>
+        string.Join("; ", sessions.Take(MostNamed).Select(Describe))
+        + (sessions.Count > MostNamed ? string.Create(CultureInfo.InvariantCulture, $"; and {sessions.Count - MostNamed} more") : "");
+
+    private static string Describe(ServerSession session) => string.Create(
+        CultureInfo.InvariantCulture,
+        $"pid {session.Pid} of {session.User} in {session.Database}{(session.Application.Length > 0 ? $" ({session.Application})" : "")}, "
+            + $"{session.State}, {(session is PauseBlocker ? "in a transaction" : "in a session pool")} for {session.AgeSeconds:0.0} s");
+}

@@ -1,0 +1,12 @@
+namespace PgCluster.Engine.Ports;
+
+/// <summary>An agent as a grantor of the standby lease. Neither call uses etcd or PostgreSQL.</summary>
+internal interface ILeaseGrantor
+{
+    /// <summary>Promises not to revoke the current grant for <paramref name="length"/>, and returns the id of that grant.</summary>
+    /// <param name="leader">The caller's node.</param>
+    Task<string> RenewGrantAsync(string leader, TimeSpan length, CancellationToken cancellationToken);
+
+    /// <summary>The id of the grant that the agent has recently revoked; null if there is none.</summary>
+    Task<string?> GetRevokedGrantAsync(CancellationToken cancellationToken);
+}

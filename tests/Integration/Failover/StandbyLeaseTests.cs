@@ -1,0 +1,66 @@
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Failover;
+
+public sealed class StandbyLeaseTests(StandbyLeaseLab lab) : IClassFixture<StandbyLeaseLab>
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task A_primary_whose_agent_is_frozen_is_frozen_and_then_replaced()
+    {
+        var primary = await PrimaryWithLeaseAsync();
+        var (agent, postmaster) = (lab.Process("agent-" + primary), lab.Postmaster(primary));
+        await using var meter = await lab.StartWritersAsync(2);
+        agent.Signal(UnixSignal.Stop);
+        try
+        {
+            await Poll.UntilAsync(
+                "another node leads", async () => await lab.Store.GetLeaderAsync(Token) is { } leader && leader.Node != primary);
+            Assert.True(IsFrozen(postmaster));
+        }
+        finally
+        {
+            agent.Signal(UnixSignal.Continue);
+        }
+
+        await lab.WaitUntilSoundAsync();
+        Assert.False(postmaster.IsRunning);
+        Assert.Equal(0, (await meter.StopAsync(CancellationToken.None)).LostCommits);
+        Assert.Contains(await lab.Cluster.GetHistoryAsync(Token), entry => entry.Why.Contains("standby lease", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_primary_whose_agent_is_late_continues_and_withdraws_the_lease()
+    {
+        var primary = await PrimaryWithLeaseAsync();
+        var (agent, postmaster) = (lab.Process("agent-" + primary), lab.Postmaster(primary));
+        agent.Signal(UnixSignal.Stop);
+        try
+        {
+            await Poll.UntilAsync("the server is frozen", () => IsFrozen(postmaster));
+        }
+        finally
+        {
+            agent.Signal(UnixSignal.Continue);
+        }
+
+        await Poll.UntilAsync("the lease is withdrawn", async () => await LeaseAsync() is null);
+        Assert.Equal((lab.PortOf(primary), postmaster), (await lab.WriteThroughAsync("app"), lab.Postmaster(primary)));
+    }
+
+    private static bool IsFrozen(ProcessIdentity process) => ProcessStat.Read(process.Pid) is { State: 'T' };
+
+    private async Task<StandbyLeaseRecord?> LeaseAsync() => (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).StandbyLease;
+
+    private async Task<string> PrimaryWithLeaseAsync()
+    {
+        await lab.WaitUntilSoundAsync();
+        await Poll.UntilAsync(
+            "both standbys grant the lease", async () => await LeaseAsync() is { Grants.Count: 2 }, TimeSpan.FromMinutes(3));
+        return await lab.PrimaryAsync();
+    }
+}
