@@ -92,7 +92,13 @@ internal static class StorageFaults
         async Task LoseAsync()
         {
             await scene.WaitAsync(Seconds(1), Seconds(2));
-            var recorded = cluster.LastLeader!.Flushed!.Value;
+
+            // With a standby lease, the primary may already have been replaced.
+            if (cluster.LastLeader is not { Flushed: { } recorded } last || last.Node != primary.Name)
+            {
+                return;
+            }
+
             primary.Server.Files.Wal = primary.Server.Files.Wal.UpTo(recorded);
             if (isAway)
             {

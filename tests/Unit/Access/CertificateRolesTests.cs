@@ -53,9 +53,9 @@ public sealed class CertificateRolesTests
     {
         var expected = """
             Reader DaemonKeeper/ListDaemons Diagnostics/GetCertificates NodeAgent/GetStatus NodeAgent/InspectServer PoolerKeeper/GetPooler
-            Operator, a look Diagnostics/GetLog NodeAgent/GetOpenTransactions NodeAgent/GetSessions NodeAgent/GetUnloggedTables NodeAgent/InspectRejoin NodeAgent/Survey NodeAgent/WaitForReplay PacemakerAgent/SimulateMove PoolerKeeper/ConfirmTarget PoolerKeeper/PreparePause
-            Operator DaemonKeeper/OrderDaemon Diagnostics/TestNotification NodeAgent/AdjustRoles NodeAgent/Adopt NodeAgent/BeginServer NodeAgent/CancelJob NodeAgent/Checkpoint NodeAgent/DiscardServer NodeAgent/Follow NodeAgent/MakeServer NodeAgent/Promote NodeAgent/Rejoin NodeAgent/RestartPrimary NodeAgent/RestartServer NodeAgent/StopPrimary NodeAgent/TerminateSessions PacemakerAgent/ClearMove PacemakerAgent/Move PacemakerAgent/SetStandby PacemakerAgent/Settle PacemakerAgent/WaitForPromotion PoolerKeeper/DropStrays PoolerKeeper/Pause PoolerKeeper/RestartPooler PoolerKeeper/Resume
-            Member NodeAgent/Vote NodeAgent/Vouch
+            Operator, a look Diagnostics/GetLog NodeAgent/GetOpenTransactions NodeAgent/GetSessions NodeAgent/GetUnloggedTables NodeAgent/InspectRejoin NodeAgent/Survey NodeAgent/WaitForReplay OperationHost/WatchOperation PacemakerAgent/SimulateMove PoolerKeeper/ConfirmTarget PoolerKeeper/GetBusyServers PoolerKeeper/PreparePause
+            Operator DaemonKeeper/OrderDaemon Diagnostics/TestNotification NodeAgent/AdjustRoles NodeAgent/Adopt NodeAgent/BeginServer NodeAgent/CancelJob NodeAgent/Checkpoint NodeAgent/DiscardServer NodeAgent/Follow NodeAgent/MakeServer NodeAgent/Prewarm NodeAgent/Promote NodeAgent/Rejoin NodeAgent/RestartPrimary NodeAgent/RestartServer NodeAgent/StopPrimary NodeAgent/TerminateSessions OperationHost/CancelOperation OperationHost/StartOperation PacemakerAgent/ClearMove PacemakerAgent/Move PacemakerAgent/SetStandby PacemakerAgent/Settle PacemakerAgent/WaitForPromotion PoolerKeeper/DropStrays PoolerKeeper/Pause PoolerKeeper/RestartPooler PoolerKeeper/Resume
+            Member LeaseGrantor/GetRevokedGrant LeaseGrantor/RenewGrant NodeAgent/Vote NodeAgent/Vouch
             """;
         var methods = AgentReflection.Descriptor.Services.SelectMany(s => s.Methods)
             .ToLookup(Described, m => $"{m.Service.Name}/{m.Name}", StringComparer.Ordinal);

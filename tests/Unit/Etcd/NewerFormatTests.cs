@@ -50,7 +50,9 @@ public sealed class NewerFormatTests
         var strict = typeof(EngineJson).GetProperties(BindingFlags.Public | BindingFlags.Instance)
             .SelectMany(p => p.PropertyType.GenericTypeArguments).Where(t => t.IsEnum && !new UnknownValues().CanConvert(t));
 
-        Assert.Equal(["DaemonOrderKind", "DecisionState", "RedirectState"], strict.Select(t => t.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            ["BlockerPolicy", "CrashPolicy", "DaemonOrderKind", "DecisionState", "FailoverMode", "RedirectState"],
+            strict.Select(t => t.Name).Order(StringComparer.Ordinal));
     }
 
     [Fact]

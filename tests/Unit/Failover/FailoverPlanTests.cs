@@ -25,7 +25,7 @@ public sealed class FailoverPlanTests
         Assert.Equal(["promote"], plan.Steps.Where(s => s.PointOfNoReturn).Select(s => s.Name));
         Assert.Equal("app,pg01", plan.Steps.Single(s => s.Name == "pause").Node);
         Assert.Equal("pg01,pg03", plan.Steps.Single(s => s.Name == "follow").Node);
-        Assert.Equal(Enumerable.Range(1, 12), plan.Steps.Select(s => s.Number));
+        Assert.Equal(Enumerable.Range(1, 15), plan.Steps.Select(s => s.Number));
     }
 
     [Theory]

@@ -18,11 +18,11 @@ public sealed class RestartPlanTests
         Assert.Equal(("restart", "pg02,pg03,pg01", "pg01"), (plan.Kind, plan.Node, plan.From));
         Assert.Equal(
             [
-                "lock ", "recheck ", "restart pg02", "stream pg02", "restart pg03", "stream pg03", "checkpoint pg01", "pause app",
-                "restart pg01", "resume app", "stream pg02,pg03"
+                "lock ", "recheck ", "restart pg02", "stream pg02", "restart pg03", "stream pg03", "wait app", "checkpoint pg01",
+                "pause app", "restart pg01", "resume app", "stream pg02,pg03"
             ],
             plan.Steps.Select(s => $"{s.Name} {s.Node}"));
-        Assert.Equal(Enumerable.Range(1, 11), plan.Steps.Select(s => s.Number));
+        Assert.Equal(Enumerable.Range(1, 12), plan.Steps.Select(s => s.Number));
         Assert.NotEmpty(plan.Steps.Single(s => s.Name == "pause").Undo);
         Assert.DoesNotContain(plan.Steps, s => s.PointOfNoReturn);
     }
@@ -58,7 +58,7 @@ public sealed class RestartPlanTests
         Assert.Equal("pg01,pg02,pg03", plan.Node);
         Assert.Equal(
             [
-                "checkpoint pg01", "pause app", "restart pg01", "resume app", "stream pg02,pg03", "restart pg02", "stream pg02",
+                "wait app", "checkpoint pg01", "pause app", "restart pg01", "resume app", "stream pg02,pg03", "restart pg02", "stream pg02",
                 "restart pg03", "stream pg03"
             ],
             plan.Steps.Skip(2).Select(s => $"{s.Name} {s.Node}"));
