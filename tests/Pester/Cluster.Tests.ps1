@@ -445,7 +445,7 @@ Describe 'A failover that does not go through' -Tag Cluster {
         $shell = [powershell]::Create()
         [void]$shell.AddScript('param($path, $session) Import-Module $path; Invoke-PgFailover -Connection $session -Confirm:$false').AddParameter('path', $path).AddParameter('session', $session)
         [void]$shell.BeginInvoke()
-        Wait-Until { @(Get-PgPooler | Where-Object State -EQ 'Pausing').Count -gt 0 } 'a pooler to wait for the open transaction'
+        Wait-Until { (Get-PgCluster).LockHolder } 'the failover to wait for the open transaction'
         $shell.Stop()
         $shell.InvocationStateInfo.State | Should -Be 'Stopped'
         $shell.Dispose()

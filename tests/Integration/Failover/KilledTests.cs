@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Tests.Integration.Fixtures;
@@ -59,11 +60,13 @@ public sealed class KilledTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var proxy = lab.Process("proxy-app");
+        await using var blocker = await BeginOldTransactionAsync();
         using var client = lab.StartCommandLine(["failover", "--yes", "--json"]);
-        await UntilAsync("lock");
+        await UntilAsync("wait");
         proxy.Signal(UnixSignal.Stop);
         try
         {
+            await blocker.CloseAsync();
             await UntilAsync("pause");
             ProcessIdentity.Find(client.Id)!.Value.Signal(UnixSignal.Terminate);
 
@@ -141,14 +144,16 @@ public sealed class KilledTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var etcd = lab.Process(lab.Info.Processes.Single(p => p.Name.StartsWith("etcd", StringComparison.Ordinal)).Name);
+        await using var blocker = await BeginOldTransactionAsync();
         using var client = lab.StartCommandLine(["failover", "--yes", "--json", .. ShortBudgets]);
-        while (await client.StandardError.ReadLineAsync(Token) is { } line && line != "step pause Run")
+        while (await client.StandardError.ReadLineAsync(Token) is { } line && line != "step wait Run")
         {
         }
 
         etcd.Signal(UnixSignal.Stop);
         try
         {
+            await blocker.CloseAsync();
             var output = client.StandardOutput.ReadToEndAsync(Token);
             await client.WaitForExitAsync(Token);
             Assert.NotEqual(0, client.ExitCode);
@@ -163,6 +168,16 @@ public sealed class KilledTests(ClusterLab lab)
         // more; whoever leads afterwards, one does.
         await lab.WaitUntilLedAndSoundAsync();
         await lab.WriteThroughAsync("app");
+    }
+
+    /// <summary>Keeps a failover in its wait step until the connection is closed.</summary>
+    private async Task<NpgsqlConnection> BeginOldTransactionAsync()
+    {
+        var connection = new NpgsqlConnection(lab.ConnectionString("app"));
+        await connection.OpenAsync(Token);
+        await using var begin = new NpgsqlCommand("BEGIN; SELECT pg_sleep(0.6)", connection);
+        await begin.ExecuteNonQueryAsync(Token);
+        return connection;
     }
 
     private async Task<PoolerInfo> PoolerAsync(string name) => (await lab.Cluster.GetPoolersAsync(Token)).Single(p => p.Name == name);

@@ -162,10 +162,12 @@ public sealed class UndoTests(ClusterLab lab)
         Assert.NotEqual(primary, await lab.PrimaryAsync());
     }
 
+    /// <summary>Runs in this process, so that the observer is called before each step begins.</summary>
     private async Task<OperationReport> RunAsync(IOperationObserver observer, CancellationToken cancellationToken)
     {
-        var request = new FailoverRequest();
-        return await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(observer, cancellationToken);
+        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, lab.Config, TimeProvider.System, NativeManager.Instance), new());
+        await operation.PlanAsync(Token);
+        return await operation.RunAsync(observer, cancellationToken);
     }
 
     private Task<OperationReport> RunAsync(string step, bool carriedOut) => RunAsync(new FaultyPeers(lab.Peers, step, carriedOut));

@@ -66,7 +66,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
             Assert.Empty((await PacemakerHosts.ReadAsync(cluster.Hosts.Host(primary), Token)).Moves);
             Assert.All(half.Agents, a => Assert.DoesNotContain(a.Calls, c => c is "migrate" or "unmigrate"));
             Assert.All(half.Agents, a => Assert.Contains(a.Calls, c =>
-                c == $"pause {cluster.Config.Failover.PauseTimeout.TotalSeconds:0} {cluster.Config.Failover.PauseExpiry.TotalSeconds:0}"));
+                c == $"pause 1 {cluster.Config.Failover.PauseExpiry.TotalSeconds:0}"));
         }
         finally
         {

@@ -10,17 +10,16 @@ internal static class PauseBlockers
 {
     private const int MostNamed = 5;
 
-    /// <summary>
-    /// Returns the sessions of these poolers that have an old transaction or belong to a session pool. If a pooler cannot list its
-    /// sessions, every old transaction counts.
-    /// </summary>
+    /// <summary>Returns the sessions of these poolers that have an old transaction or belong to a session pool.</summary>
+    /// <param name="suspectAll">True to count every old transaction if a pooler cannot list its sessions.</param>
     public static async Task<IReadOnlyList<ServerSession>> FindAsync(
-        ICommonNodeAgent primary, PoolerGroup group, IEnumerable<string> poolers, TimeSpan olderThan, CancellationToken cancellationToken)
+        ICommonNodeAgent primary, PoolerGroup group, IEnumerable<string> poolers, TimeSpan olderThan, bool suspectAll,
+        CancellationToken cancellationToken)
     {
         var lists = await Task.WhenAll(poolers.Select(ListAsync));
         BusyServer[] busy = [.. lists.SelectMany(list => list ?? [])];
         var old = (await primary.GetOpenTransactionsAsync(olderThan, cancellationToken))
-            .Where(session => lists.Contains(null) || busy.Any(server => server.Pid == session.Pid));
+            .Where(session => (suspectAll && lists.Contains(null)) || busy.Any(server => server.Pid == session.Pid));
         var held = !busy.Any(server => server.IsSessionPooled) ? []
             : (await primary.GetSessionsAsync(cancellationToken)).Where(session => busy.Contains(new(session.Pid, IsSessionPooled: true)));
         return [.. held.Concat<ServerSession>(old).DistinctBy(session => session.Pid)];

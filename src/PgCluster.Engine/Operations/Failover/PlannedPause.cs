@@ -14,6 +14,7 @@ internal sealed class PlannedPause(
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
+    private readonly HashSet<int> _signalled = [];
     private TimeSpan _waited;
     private int _terminated;
 
@@ -42,9 +43,10 @@ internal sealed class PlannedPause(
         while (await FindBlockersAsync(cancellationToken) is { Count: > 0 } blockers)
         {
             _waited = before + Time.GetElapsedTime(began);
-            if (policy == BlockerPolicy.Terminate && (_waited >= Options.PauseTimeout / 2 || _waited >= Options.BlockerTimeout / 2))
+            if (policy == BlockerPolicy.Terminate && (_waited >= Options.PauseTimeout / 2 || _waited >= Options.BlockerTimeout / 2)
+                && blockers.Select(b => b.Pid).Where(_signalled.Add).ToArray() is [_, ..] pids)
             {
-                _terminated += await Agent.TerminateSessionsAsync(operation, [.. blockers.Select(b => b.Pid)], cancellationToken);
+                _terminated += await Agent.TerminateSessionsAsync(operation, pids, cancellationToken);
             }
 
             if (_waited >= Options.BlockerTimeout)
@@ -115,7 +117,7 @@ internal sealed class PlannedPause(
         using var limit = new TimeLimit(Options.HealthCheckTimeout, Time, cancellationToken);
         try
         {
-            return await PauseBlockers.FindAsync(Agent, group, poolers, AttemptLength, limit.Token);
+            return await PauseBlockers.FindAsync(Agent, group, poolers, AttemptLength, suspectAll: AttemptedAt != 0, limit.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {

@@ -19,7 +19,7 @@ internal sealed class OperationHost(ClusterScope cluster) : IOperationHost
     private bool _isClosed;
 
     /// <summary>Completes when the operations that are running now have finished.</summary>
-    public Task UntilIdleAsync() => Task.WhenAll(All().Select(o => o.Finished));
+    public Task UntilIdleAsync() => Task.WhenAll(All().Select(o => o.Finished).Where(task => !task.IsCompleted));
 
     public Task<bool> StartAsync(OperationOrder order, CancellationToken cancellationToken) => StartAsync(order, null, cancellationToken);
 
