@@ -33,10 +33,11 @@ internal static class OperationKinds
     public static bool IsDatabaseMove(string kind) => kind is DatabaseMove or DatabaseMoveRollback;
 }
 
-/// <summary>The step names that summaries and pictures look up in a report. No operation's behavior depends on them.</summary>
+/// <summary>The step names that other code looks up in a plan or report.</summary>
 internal static class StepNames
 {
     public const string Back = "back";
+    public const string Cascade = "cascade";
     public const string Failover = "failover";
     public const string Fence = "fence";
     public const string Flip = "flip";

@@ -216,7 +216,8 @@ Describe 'A report' -Tag Cluster {
         $client = Start-Process psql "-Xq -o /dev/null $($playground.ClientUri) -c `"select pg_sleep(300)`"" -PassThru -RedirectStandardError "$TestDrive/psql"
         $impatient = Connect-PgCluster $playground.ConfigFile -Option @{
             # One attempt that is longer than the query is old, so that there is a pause to undo.
-            'failover.pause_timeout' = '9s'; 'failover.pause_attempt' = '9s'; 'failover.blocker_timeout' = '1s'; 'failover.blocker_age' = '100ms'
+            'failover.pause_timeout' = '9s'; 'failover.pause_attempt' = '9s'
+            'failover.blocker_timeout' = '1s'; 'failover.blocker_age' = '100ms'
         }
         try {
             Wait-Until { (Test-PgFailover -Detailed).Blockers.Count } 'the long query to be seen'

@@ -9,7 +9,14 @@ namespace PgCluster.Tests.Unit;
 static class Plans
 {
     public static OperationPlan Of(ClusterView view, FailoverRequest request, FailoverConfig options) =>
-        FailoverOperation.For(Offline(view, options), request).Decide(view);
+        FailoverOf(view, request, options).Plan;
+
+    public static FailoverOperation FailoverOf(ClusterView view, FailoverRequest request, FailoverConfig options)
+    {
+        var failover = FailoverOperation.For(Offline(view, options), request);
+        failover.Decide(view);
+        return failover;
+    }
 
     public static OperationPlan Of(ClusterView view, RestartRequest request, FailoverConfig options) =>
         new RestartOperation(Offline(view, options), request).Decide(view);

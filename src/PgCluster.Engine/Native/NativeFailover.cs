@@ -48,7 +48,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             Step("prewarm", $"load the cached pages of {From} on {target}, where pg_prewarm is installed", [target],
                 PrewarmTimeout + Options.HealthCheckTimeout, Guarded(PrewarmAsync));
             WaitStep();
-            Step("cascade", $"repoint the other standbys to {target} in advance", cascading, Options.FollowTimeout,
+            Step(StepNames.Cascade, $"repoint the other standbys to {target} in advance", cascading, Options.FollowTimeout,
                 Guarded(ct => CascadeAsync(cascading, ct)),
                 undo: ($"repoint the standbys to {From}", ct => FollowAsync(cascading, From, ct)));
             CheckpointStep(From);

@@ -56,15 +56,19 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     public abstract Task<OperationPlan> PlanAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Takes the id of a plan that a client has made. Returns false if this operation's own plan differs from it, or cannot run.
+    /// Takes the id of a plan that a client has made. Returns false if this operation's own plan differs from it, or cannot run. The
+    /// cascade step may differ: it is only an optimization, and comes and goes while the list of synchronous standbys changes.
     /// </summary>
     public bool TryAdopt(OperationPlan planned)
     {
         var isSame = (Plan.Kind, Plan.From, Plan.To, Plan.Node, Plan.Forced, Plan.Revision)
                 == (planned.Kind, planned.From, planned.To, planned.Node, planned.Forced, planned.Revision)
-            && Plan.Steps.Count > 0 && Plan.Steps.SequenceEqual(planned.Steps);
+            && Plan.Steps.Count > 0 && Essential(Plan).SequenceEqual(Essential(planned));
         Plan = isSame ? Plan with { Id = planned.Id } : Plan;
         return isSame;
+
+        static IEnumerable<PlanStep> Essential(OperationPlan plan) =>
+            plan.Steps.Where(step => step.Name != StepNames.Cascade).Select(step => step with { Number = 0 });
     }
 
     protected void LockStep(string text = "acquire the cluster lock") =>

@@ -26,7 +26,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         var moved = await RunAsync(plain, new FailoverRequest { Target = await lab.StandbyAsync(), Actor = "somebody else" });
         Assert.True(moved.Outcome == OperationOutcome.Succeeded, moved.Error);
         Assert.Equal("scraper", (await plain.GetHistoryAsync(Token)).Single(r => r.Id == moved.Id).Certificate);
-        Assert.Contains("Promote by scraper", lab.LogOf("agent-" + moved.NewPrimary), StringComparison.Ordinal);
+        Assert.Contains("StartOperation by scraper", lab.LogOf("agent-" + moved.OldPrimary), StringComparison.Ordinal);
 
         var forced = new FailoverRequest { Target = await lab.StandbyAsync(), Force = true, AllowDataLoss = true };
         await lab.KillAsync("agent-" + moved.NewPrimary);

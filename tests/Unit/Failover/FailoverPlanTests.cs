@@ -28,6 +28,19 @@ public sealed class FailoverPlanTests
         Assert.Equal(Enumerable.Range(1, 15), plan.Steps.Select(s => s.Number));
     }
 
+    [Fact]
+    public void An_agent_adopts_a_plan_that_differs_only_in_the_cascade()
+    {
+        var withoutCascade = Assess(Server(Sound(), "pg01", s => s with { SynchronousStandbyNames = "ANY 2 (pg02, pg03)" }));
+        var own = Plans.FailoverOf(Sound(), new(), Options);
+
+        Assert.False(own.TryAdopt(withoutCascade with { To = "pg03" }));
+        Assert.False(own.TryAdopt(withoutCascade with { Steps = [.. withoutCascade.Steps.Where(s => s.Name != "pause")] }));
+        Assert.NotEqual(withoutCascade.Id, own.Plan.Id);
+        Assert.True(own.TryAdopt(withoutCascade));
+        Assert.Equal(withoutCascade.Id, own.Plan.Id);
+    }
+
     [Theory]
     [InlineData("", "pg03")]
     [InlineData("FIRST 1 (pg02, pg03)", "pg03")]
