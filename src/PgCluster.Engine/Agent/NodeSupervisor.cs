@@ -58,7 +58,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _failsafe = new NodeFailsafe(_node);
         _standbyLease = new StandbyLease(_node, leader, guard, logger);
         _grant = new LeaseGrant(config.Leader.Ttl, time);
-        _revocation = new LeaseRevocation(_node, _grant, _failsafe, logger);
+        _revocation = new LeaseRevocation(_node, _grant, logger);
         var election = new NodeElection(_node, _failsafe);
         _failover = new AutomaticFailover(_node, stepDown, start, recovery, election, promotion);
         _situation = new SituationTracker(_node, fitness, _failsafe, _standbyLease, _failover);

@@ -50,6 +50,7 @@ internal sealed class SituationTracker(
         var report = leader is null ? null : reading.LeaderReport;
         node.LastLeaderReport = report ?? node.LastLeaderReport;
         failsafe.Saw(leader);
+        failsafe.EndIfLeaderHasLeft(state);
         standbyLease.Saw(state.StandbyLease);
         node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
         var unfit = await fitness.JudgeAsync(status, state, cancellationToken);

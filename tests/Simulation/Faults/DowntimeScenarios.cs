@@ -17,6 +17,7 @@ internal static class DowntimeScenarios
         Of("lost-host-is-replaced-quickly", scene => HostFaults.WhileOffAsync(scene.Victim, () => ExpectNewPrimaryAsync(scene))),
         Of("isolated-primary-is-replaced-quickly", scene =>
             NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, () => ExpectNewPrimaryAsync(scene))),
+        Of("crash-right-after-the-standbys-agents-have-restarted", CrashAfterRestartsAsync),
         Of("stalled-agent-keeps-its-primary", StallAgentAsync),
         Of("one-isolated-standby-revokes-nothing", scene => WithoutFailoverAsync(
             scene, () => NetworkFaults.WhileCutAsync(scene, scene.Victim, [scene.Cluster["pg2"]], scene.HoldAsync))),
@@ -25,13 +26,22 @@ internal static class DowntimeScenarios
         Of("primary-serves-reads-without-etcd", ServeReadsAsync, NewCluster.With(new())),
     ];
 
-    // An agent that has just started behaves as if it had promised not to vote.
     private static Regression Of(string name, Func<Scene, Task> run, ClusterSetup? setup = null) =>
-        new(setup ?? NewCluster, new(name, async scene =>
+        new(setup ?? NewCluster, new(name, run));
+
+    /// <summary>An agent that has just started behaves as if it had promised not to vote.</summary>
+    private static async Task CrashAfterRestartsAsync(Scene scene)
+    {
+        foreach (var standby in scene.Others)
         {
-            await scene.WaitAsync(Seconds(10), Seconds(12));
-            await run(scene);
-        }));
+            standby.Agent!.Process.Kill();
+            standby.StartAgent();
+        }
+
+        await scene.WaitAsync(Seconds(2), Seconds(3));
+        scene.Victim.Server.Kill("by the fault");
+        await ExpectNewPrimaryAsync(scene);
+    }
 
     private static async Task ExpectNewPrimaryAsync(Scene scene)
     {

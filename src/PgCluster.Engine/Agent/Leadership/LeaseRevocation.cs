@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Agent;
 /// The standby's side of leader.standby_lease. It revokes this node's grant when the leader stops renewing it. Once enough standbys have
 /// done so, the leader's server is frozen for good, and the leader key is deleted. An ordinary election follows.
 /// </summary>
-internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant, NodeFailsafe failsafe, ILogger logger)
+internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant, ILogger logger)
 {
     private const string Why = "the standbys revoked the standby lease";
 
@@ -72,7 +72,7 @@ internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant
             var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
             if (state is not { StandbyLease: { } lease, LastLeader: { Unguarded: false } lost, IsSuspended: false }
                 || lease.Grants.GetValueOrDefault(node.Self.Name) != own.Id || node.Config.Failover.Mode != FailoverMode.Automatic
-                || node.Records.IsOutdated || failsafe.IsPromised)
+                || node.Records.IsOutdated)
             {
                 return true;
             }

@@ -102,6 +102,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
                 + "because its software watchdog was disarmed");
         }
 
+        failsafe.EndIfLeaderHasLeft(state);
         failsafe.BeginVote();
         VotedAgainst = state.Leader?.Term;
         if (job is not null && !job.Info.OnlyStarts())

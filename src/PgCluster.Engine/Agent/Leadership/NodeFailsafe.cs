@@ -61,6 +61,21 @@ internal sealed class NodeFailsafe
         }
     }
 
+    /// <summary>
+    /// Ends a promise when the leader has released its lease or the standbys have revoked it. Its server then accepts no writes, whatever
+    /// it was promised. The term must match, because a restored etcd can show the end of an earlier one.
+    /// </summary>
+    public void EndIfLeaderHasLeft(ClusterState state)
+    {
+        lock (_sync)
+        {
+            if (state is { Leader: null, LastLeader: { Left: not null } last } && last.Term == _seenTerm)
+            {
+                (_promisedAt, _seenTerm) = (null, null);
+            }
+        }
+    }
+
     /// <summary>Called before a vote. The last leader is no longer confirmed afterwards.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> while a promise is in effect.</exception>
     public void BeginVote()
