@@ -33,6 +33,6 @@ internal static class BusyMachine
         }
     }
 
-    // The loop ends when this program is killed.
-    private static Process Spin() => Process.Start("/bin/sh", ["-c", "while kill -0 $PPID; do :; done"]);
+    // Linux can divide the processor among sessions first, so each process gets its own session. The loop ends when this program is killed.
+    private static Process Spin() => Process.Start("setsid", ["/bin/sh", "-c", "while kill -0 $PPID; do :; done"]);
 }
