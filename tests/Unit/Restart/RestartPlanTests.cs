@@ -104,7 +104,7 @@ public sealed class RestartPlanTests
                 Poolers =
                     [.. v.Poolers.Select(p => p with { Pooler = p.Pooler with { State = PoolerState.Unreachable, Evidence = "refused" } })]
             },
-            null, Reason.PoolerUnreachable, "app"
+            null, Reason.PoolerUnreachable, "pooler app does not respond"
         },
         {
             "order",
@@ -127,6 +127,7 @@ public sealed class RestartPlanTests
         Assert.True(refusal is not null, what);
         Assert.Equal(reason, refusal!.Reason);
         Assert.Contains(evidence, refusal.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("-Force", refusal.Message, StringComparison.Ordinal);
         Assert.Empty(plan.Steps);
     }
 

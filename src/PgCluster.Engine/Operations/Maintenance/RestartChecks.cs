@@ -41,7 +41,7 @@ internal static class RestartChecks
         return (plan with { Blockers = withPrimary ? view.Blockers : [] }, sequence);
     }
 
-    private static PreflightCheck Leader(ClusterView view) => view.Primary is { } primary && view.Leader?.Node == primary.Name
+    public static PreflightCheck Leader(ClusterView view) => view.Primary is { } primary && view.Leader?.Node == primary.Name
         ? new("Leader", CheckStatus.Passed, $"{primary.Name} is the leader")
         : new("Leader", CheckStatus.Failed,
             $"{view.Primary?.Name ?? "no node"} runs as the only primary, and {view.Leader?.Node ?? "no node"} holds the leader lease",
@@ -85,7 +85,17 @@ internal static class RestartChecks
         yield return FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options);
         foreach (var pooler in FailoverChecks.PoolersInUse(view))
         {
-            yield return FailoverChecks.Pooler(view, pooler, view.Primary, false, request);
+            yield return WithoutForce(FailoverChecks.Pooler(view, pooler, view.Primary, false, request), pooler.Pooler);
         }
     }
+
+    /// <summary>The remedies of a failover offer -Force, which a restart does not have.</summary>
+    private static PreflightCheck WithoutForce(PreflightCheck check, PoolerInfo pooler) => check.Status != CheckStatus.Failed ? check
+        : pooler.State == PoolerState.Unreachable ? check with
+        {
+            Remedy = $"start PgBouncer and its controller at {pooler.Keeper}"
+                + (pooler.Node is { } node ? $", or run Suspend-PgClusterNode {node} to continue without this pooler" : ""),
+        }
+        : pooler is { State: PoolerState.Active, Obstacle: not null } ? check with { Remedy = "correct the pooler's configuration first" }
+        : check;
 }
