@@ -11,6 +11,7 @@ internal static class OperationKinds
     public const string Repair = "repair";
     public const string Restart = "restart";
     public const string Role = "role";
+    public const string Settings = "settings";
     public const string Synchronous = "synchronous";
     public const string Handover = "handover";
     public const string Upgrade = "upgrade";
@@ -50,5 +51,6 @@ internal static class StepNames
     public const string Route = "route";
     public const string Stop = "stop";
     public const string Track = "track";
+    public const string Verify = "verify";
     public const string Wait = "wait";
 }

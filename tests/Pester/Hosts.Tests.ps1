@@ -142,6 +142,13 @@ Describe "Debian's instances with their data on another disk" -Tag Cluster -Skip
         $seen.Reboots | ForEach-Object { Assert-Undisturbed $_ }
         $seen.Nodes | Should -Be pg01, pg02, pg03, pg04
     }
+
+    It 'get settings and pg_hba.conf rules in their configuration directory, and so does the fourth node' {
+        $seen.Access | Should -Be Succeeded
+        Assert-Undisturbed $seen.Changed
+        $seen.Values | Should -Be (@('150 /etc/postgresql/15/main/pgcluster.conf') * 4)
+        $seen.Drift | Should -BeNullOrEmpty
+    }
 }
 
 Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster -Skip:(-not ($possible -and $hasHistory)) -ForEach @{ Release = $previousRelease } {

@@ -76,6 +76,7 @@ Describe 'A cluster under Pacemaker' -Tag Cluster -Skip:(-not $possible) {
     It 'says of what would go behind its back that it is not supported' {
         (Get-ErrorOf { Restart-PgClusterNode pg01 -Confirm:$false }).FullyQualifiedErrorId | Should -Be 'NotSupportedHere,PgCluster.Commands.RestartPgClusterNodeCommand'
         (Get-ErrorOf { Invoke-PgElection -Confirm:$false }).FullyQualifiedErrorId | Should -Be 'NotSupportedHere,PgCluster.Commands.InvokePgElectionCommand'
+        (Get-ErrorOf { Set-PgClusterSetting @{ work_mem = '8MB' } }).ErrorDetails.RecommendedAction | Should -Match 'crm resource restart'
     }
 
     It 'goes without a trace' {

@@ -22,10 +22,11 @@ internal static class ServerScripts
     public static string GiveDatabase(int port, string database, string role) =>
         Sql(port, $"ALTER DATABASE \"{database.Replace("\"", "\"\"", StringComparison.Ordinal)}\" OWNER TO {role};");
 
-    /// <summary>Adds the missing lines to pg_hba.conf and reloads it. The first line that matches a connection decides.</summary>
+    /// <summary>Adds the missing lines to pg_hba.conf, unless the agent manages it. The first matching line decides.</summary>
     public static string AddAccess(int port, IEnumerable<string> first, IEnumerable<string> last) => $$"""
         hba=$(echo 'SHOW hba_file' | {{Psql(Text(port))}})
         {{AsPostgres}} env hba="$hba" sh -e <<'END'
+        if grep -q '^# PgCluster revision' "$hba"; then exit 0; fi
         missing() { for line; do grep -qxF "$line" "$hba" || printf '%s\n' "$line"; done; }
         cp -p "$hba" "$hba.new"
         { missing {{Words(first)}}; awk 1 "$hba"; missing {{Words(last)}}; } >"$hba.new"

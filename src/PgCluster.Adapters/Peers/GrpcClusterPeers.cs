@@ -23,6 +23,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     public IOperationHost Operations(string name) => new GrpcOperationHost(name, new OperationHost.OperationHostClient(Agent(name)));
 
+    public ISettingsAgent Settings(string name) => new GrpcSettingsAgent(name, new SettingsAgent.SettingsAgentClient(Agent(name)));
+
     public IPoolerAgent Pooler(string name, string keeper)
     {
         var (peer, who) = (At(keeper), $"the controller of pooler {name}");

@@ -28,7 +28,8 @@ internal sealed class LocalPostgresServer : IPostgresServer
         var restore = new RestoreCommandOverride(server, db, settings);
         var archive = new ServerArchive(server, db, restore, unreplayed);
         var leftovers = new ServerLeftovers(server, settings);
-        var process = _process = new PostmasterProcess(server, tracker, db, settings, archive, leftovers);
+        var managed = new ManagedFileWriter(server, settings);
+        var process = _process = new PostmasterProcess(server, tracker, db, settings, archive, leftovers, managed);
         var restart = new StandbyRestart(server, db, settings, restore, process);
         var obstacles = new BaseBackupObstacles(server);
         var probe = _probe = new ServerStatusReader(server, tracker, db, archive, restart, obstacles, unreplayed);
@@ -43,6 +44,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
 
         Queries = new ServerQueries(server, db);
         Settings = settings;
+        Configuration = new ServerConfiguration(server, tracker, settings, managed);
         StandbySource = new StandbySource(
             server, tracker, db, settings, upstreamConfig, restore, leftovers, process, obstacles, probe, inspection);
         Setup = new ServerSetup(server, newServer, survey);
@@ -58,6 +60,8 @@ internal sealed class LocalPostgresServer : IPostgresServer
     public IServerReplication Replication => _replication;
 
     public IServerSettings Settings { get; }
+
+    public IServerConfiguration Configuration { get; }
 
     public IStandbySource StandbySource { get; }
 

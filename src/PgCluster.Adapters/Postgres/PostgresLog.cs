@@ -137,4 +137,7 @@ internal static partial class PostgresLog
 
     [LoggerMessage(3060, LogLevel.Warning, "Killing PostgreSQL on {Node}: another program started it during the base backup")]
     internal static partial void StartedDuringBaseBackup(ILogger logger, string node);
+
+    [LoggerMessage(3200, LogLevel.Warning, "Starting PostgreSQL on {Node} without the cluster's newest settings: {Error}")]
+    internal static partial void SettingsNotWritten(ILogger logger, string node, string error);
 }

@@ -12,7 +12,7 @@ namespace PgCluster.Adapters.Postgres;
 /// </summary>
 internal sealed class PostmasterProcess(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, ServerArchive archive,
-    ServerLeftovers leftovers) : IServerProcess
+    ServerLeftovers leftovers, ManagedFileWriter managed) : IServerProcess
 {
     // A former primary must not replay the WAL of another timeline before the agent has compared it with its own.
     private static readonly string[] WithoutUpstream =
@@ -59,12 +59,14 @@ internal sealed class PostmasterProcess(
         }
         catch (PgClusterException) when (isNew && !postmaster.IsRunning)
         {
-            if (!await leftovers.RemoveSocketLocksAsync(cancellationToken) & !await settings.RaiseLimitsAsync(cancellationToken))
+            var hadLocks = await leftovers.RemoveSocketLocksAsync(cancellationToken);
+            var limits = await settings.RaiseLimitsAsync(cancellationToken);
+            if (!hadLocks && limits is null)
             {
                 throw;
             }
 
-            (postmaster, _) = await FindOrSpawnAsync(null, cancellationToken);
+            (postmaster, _) = await FindOrSpawnAsync(null, cancellationToken, limits);
             await WaitUntilAcceptingAsync(postmaster, cancellationToken);
         }
 
@@ -79,7 +81,7 @@ internal sealed class PostmasterProcess(
         using var gate = await server.EnterGateAsync(cancellationToken);
         if (tracker.Find() is null && server.Mark.IsSet)
         {
-            await Spawn_NeedsGateAsync(null, readOnly: true, cancellationToken);
+            await Spawn_NeedsGateAsync(null, readOnly: true, [], cancellationToken);
         }
     }
 
@@ -138,11 +140,13 @@ internal sealed class PostmasterProcess(
     }
 
     /// <param name="fallback">The arguments that name the fallback configuration; null for the server's own.</param>
-    internal async Task<(ProcessIdentity Postmaster, bool IsNew)> FindOrSpawnAsync(string[]? fallback, CancellationToken cancellationToken)
+    /// <param name="limits">See <see cref="ServerSettings.RaiseLimitsAsync"/>.</param>
+    internal async Task<(ProcessIdentity Postmaster, bool IsNew)> FindOrSpawnAsync(
+        string[]? fallback, CancellationToken cancellationToken, string[]? limits = null)
     {
         using var gate = await server.EnterGateAsync(cancellationToken);
         return tracker.Find() is { } running ? (running, false)
-            : (await Spawn_NeedsGateAsync(fallback, readOnly: false, cancellationToken), true);
+            : (await Spawn_NeedsGateAsync(fallback, readOnly: false, limits ?? [], cancellationToken), true);
     }
 
     internal async Task WaitUntilAcceptingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
@@ -189,7 +193,8 @@ internal sealed class PostmasterProcess(
         }
     }
 
-    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(string[]? fallback, bool readOnly, CancellationToken cancellationToken)
+    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(
+        string[]? fallback, bool readOnly, string[] limits, CancellationToken cancellationToken)
     {
         if (server.Rewinding().Phase is { } phase and not RewindPhase.None)
         {
@@ -212,6 +217,7 @@ internal sealed class PostmasterProcess(
         }
 
         server.RememberConfigFile();
+        await managed.WriteBeforeStart_NeedsGateAsync(cancellationToken);
         if (fallback is null)
         {
             server.Fallback.Remove();
@@ -223,7 +229,7 @@ internal sealed class PostmasterProcess(
         var process = await DetachedProcess.StartAsync(
             new ProgramCommand(
                 Path.Combine(server.FindBinDirectory(), "postgres"),
-                ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments, .. readOnly ? WithoutUpstream : []])
+                ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments, .. readOnly ? WithoutUpstream : limits])
             {
                 Account = server.Owner,
                 WorkingDirectory = "/",

@@ -73,6 +73,12 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
     internal string FindConfigFile() =>
         Options.ConfigFile.Length > 0 ? Options.ConfigFile : new ConfigFileLocator(Options.DataDirectory).Find();
 
+    /// <summary>The path of postgresql.conf.</summary>
+    internal string MainConfigFile => FindConfigFile() is { Length: > 0 } file ? file : InData("postgresql.conf");
+
+    /// <summary>The file with the cluster's settings. It exists only if the cluster manages them.</summary>
+    internal string ManagedSettingsFile => Path.Combine(Path.GetDirectoryName(MainConfigFile)!, ManagedText.SettingsFileName);
+
     internal void RememberConfigFile() => new ConfigFileLocator(Options.DataDirectory).Remember(Owner);
 
     internal RejoinTools Tools() => new(Options.NodeName, Options.DataDirectory, FindBinDirectory(), Owner, Time);

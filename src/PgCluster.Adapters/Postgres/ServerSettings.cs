@@ -124,37 +124,49 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
     /// Gives a standby that ended while it was starting what pg_control says it needs. Not before each start: what a server would start
     /// with is known to its own program only, and that takes as long as the start.
     /// </summary>
-    /// <returns>False when that was not what it lacked.</returns>
-    internal async Task<bool> RaiseLimitsAsync(CancellationToken cancellationToken)
+    /// <returns>
+    /// The arguments for the next start; null when it lacked something else. If the cluster manages the settings, the values go on the
+    /// command line, because in postgresql.auto.conf they would overrule every later change.
+    /// </returns>
+    internal async Task<string[]?> RaiseLimitsAsync(CancellationToken cancellationToken)
     {
         if (!File.Exists(server.InData(ServerInstance.StandbySignal)))
         {
-            return false;
+            return null;
         }
 
         using var gate = await server.EnterGateAsync(cancellationToken);
         try
         {
-            var needed = (await ControlData.ReadAsync(
-                server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).Limits;
-            var tools = server.Tools();
-            var own = await Task.WhenAll(needed.Keys.Select(async name => KeyValuePair.Create(
-                name,
-                long.Parse(await tools.ReadSettingAsync(name, server.ConfigArguments, cancellationToken), CultureInfo.InvariantCulture))));
-            var shortages = StandbyLimits.Compare(own.ToDictionary(StringComparer.Ordinal), needed);
+            var (needed, configured) = await ReadLimitsAsync(cancellationToken);
+            var (shortages, isManaged) = (StandbyLimits.Compare(configured, needed), File.Exists(server.ManagedSettingsFile));
             foreach (var (setting, has, needs) in shortages)
             {
-                Edit_NeedsGate(conf => conf.Set(setting, needs.ToString(CultureInfo.InvariantCulture)));
+                Edit_NeedsGate(conf => !isManaged && conf.Set(setting, needs.ToString(CultureInfo.InvariantCulture)));
                 PostgresLog.Raised(server.Logger, server.Options.NodeName, setting, has, needs);
             }
 
-            return shortages.Count > 0;
+            return shortages.Count == 0 ? null
+                : isManaged ? [.. shortages.Select(s => string.Create(CultureInfo.InvariantCulture, $"--{s.Setting}={s.Needs}"))]
+                : [];
         }
         catch (PgClusterException)
         {
             // Why the server did not start says more than why this could not be found out.
-            return false;
+            return null;
         }
+    }
+
+    /// <summary>The values of <see cref="StandbyLimits"/> in pg_control, and in the configuration files.</summary>
+    internal async Task<(IReadOnlyDictionary<string, long> Needed, IReadOnlyDictionary<string, long> Configured)> ReadLimitsAsync(
+        CancellationToken cancellationToken)
+    {
+        var needed = (await ControlData.ReadAsync(
+            server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).Limits;
+        var tools = server.Tools();
+        var configured = await Task.WhenAll(needed.Keys.Select(async name => KeyValuePair.Create(
+            name, ConfigurationQuery.Number(await tools.ReadSettingAsync(name, server.ConfigArguments, cancellationToken)))));
+        return (needed, configured.ToDictionary(StringComparer.Ordinal));
     }
 
     /// <summary>Why the server would not start with this configuration; null when it would.</summary>

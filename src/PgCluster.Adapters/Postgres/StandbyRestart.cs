@@ -96,7 +96,7 @@ internal sealed class StandbyRestart(
             var error = await settings.TestConfigurationAsync(server.ConfigArguments, cancellationToken);
             if (error is null)
             {
-                server.Fallback.Include(server.FindConfigFile() is { Length: > 0 } file ? file : server.InData("postgresql.conf"));
+                server.Fallback.Include(server.MainConfigFile);
                 postmaster.Signal(UnixSignal.Hangup);
                 PostgresLog.ConfigurationCorrected(server.Logger, server.Options.NodeName);
                 return status;

@@ -9,9 +9,13 @@ internal static class DurableFile
     /// <param name="content">Its content, written as UTF-8 without a mark.</param>
     /// <param name="mode">Its permissions.</param>
     /// <param name="owner">Its owner; null for this process's own user.</param>
-    public static void Write(string path, string content, UnixFileMode mode, OsAccount? owner = null)
+    public static void Write(string path, string content, UnixFileMode mode, OsAccount? owner = null) =>
+        Write(path, Encoding.UTF8.GetBytes(content), mode, owner);
+
+    /// <inheritdoc cref="Write(string, string, UnixFileMode, OsAccount?)"/>
+    public static void Write(string path, byte[] content, UnixFileMode mode, OsAccount? owner)
     {
-        Replace(path, content, mode, owner, flush: true);
+        WriteBeside(path, content, mode, owner, flush: true, temporary => File.Move(temporary, path, overwrite: true));
         SyncParent(path);
     }
 
@@ -22,7 +26,7 @@ internal static class DurableFile
     /// <param name="flush">The content is on disk when this returns, though perhaps not the file's name.</param>
     internal static void Replace(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush)
     {
-        WriteBeside(path, content, mode, owner, flush, temporary => File.Move(temporary, path, overwrite: true));
+        WriteBeside(path, Encoding.UTF8.GetBytes(content), mode, owner, flush, temporary => File.Move(temporary, path, overwrite: true));
     }
 
     /// <summary>
@@ -33,7 +37,7 @@ internal static class DurableFile
     internal static string Exchange(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush)
     {
         var replaced = "";
-        WriteBeside(path, content, mode, owner, flush, temporary =>
+        WriteBeside(path, Encoding.UTF8.GetBytes(content), mode, owner, flush, temporary =>
         {
             if (File.Exists(path) && Posix.Exchange(temporary, path))
             {
@@ -101,7 +105,7 @@ internal static class DurableFile
         return true;
     }
 
-    private static void WriteBeside(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush, Action<string> place)
+    private static void WriteBeside(string path, byte[] content, UnixFileMode mode, OsAccount? owner, bool flush, Action<string> place)
     {
         using var rights = FileSystemIdentity.At(path, owner);
         var temporary = path + ".pgcluster-new";
@@ -111,7 +115,7 @@ internal static class DurableFile
             File.Delete(temporary);
             using (var stream = NewFile.Create(temporary, mode))
             {
-                stream.Write(Encoding.UTF8.GetBytes(content));
+                stream.Write(content);
                 stream.Flush(flush);
             }
 

@@ -53,6 +53,8 @@ internal static class CommandTree
             ReportCommand.Create(),
             FailoverCommand.Create(),
             RestartCommand.Create(),
+            SettingsCommand.Create(),
+            AccessCommand.Create(),
             RepairCommand.Create(),
             AttachCommand.Create(),
             MaintenanceCommand.Create(),

@@ -1,3 +1,4 @@
+using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
@@ -24,6 +25,21 @@ internal static class Output
         foreach (var line in TextTable.Lines(columns, rows, width))
         {
             Console.Out.WriteLine(line);
+        }
+    }
+
+    /// <summary>Prints a list as a table, or as JSON with --json.</summary>
+    public static void Rows<T>(
+        ParseResult parsed, IReadOnlyList<T> items, JsonTypeInfo<IReadOnlyList<T>> type, IReadOnlyList<string> columns,
+        Func<T, string[]> cells)
+    {
+        if (parsed.GetValue(ConfigurationOptions.Json))
+        {
+            Json(items, type);
+        }
+        else
+        {
+            Table(columns, items.Select(cells));
         }
     }
 }

@@ -82,7 +82,8 @@ internal sealed partial class NativeNodeHost(
         var operations = new OperationHost(cluster);
         var listening = services.ListenAsync(
             node, new FailoverMigration(cluster), loaded, Protos.V1.LeaseGrantor.BindService(new LeaseGrantorService(node.Grantor)),
-            Protos.V1.OperationHost.BindService(new OperationHostService(operations)));
+            Protos.V1.OperationHost.BindService(new OperationHostService(operations)),
+            Protos.V1.SettingsAgent.BindService(new SettingsAgentService(node.Settings)));
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
         await services.InheritAsync(cancellationToken);
         node.ContinueFrom(parts.Memory);

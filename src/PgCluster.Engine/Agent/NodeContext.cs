@@ -92,6 +92,9 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Why the last attempt to start or rejoin the server failed; null if none has failed since the server last ran.</summary>
     public string? LastFailure { get; set; }
 
+    /// <summary>The state of the managed settings; null while the cluster has none.</summary>
+    public SettingsStatus? Settings { get; set; }
+
     /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
     public long LeaderlessSince { get; set; }
 
@@ -174,6 +177,7 @@ internal sealed class NodeContext : AgentContext
         RecordsAreOutdated = Records.IsOutdated ? true : null,
         CannotLead = Guard.Obstacle ?? _writes.Fault,
         Job = Jobs.Current?.Info,
+        Settings = Settings,
     };
 
     /// <summary>True if the cluster still has the members that this agent started with.</summary>

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Agent;
 /// <summary>One round of the main loop: probe, report, read etcd, ask <see cref="NodeRule"/>, act.</summary>
 internal sealed class NodeRound(
     NodeContext node, SituationTracker tracker, NodeActions actions, AutomaticFailover failover, LeaderWatch watch, ServerStart start,
-    ReadOnlyFallback readOnly)
+    ReadOnlyFallback readOnly, SettingsLoop settings)
 {
     // standby.signal is written only once per stop, so that an operator can remove it to run pg_rewind manually.
     private bool _isMarkedDeposed;
@@ -132,7 +132,9 @@ internal sealed class NodeRound(
     private async Task<NodeSituation> ObserveAsync(PostgresStatus status, NodeJob? job, CancellationToken cancellationToken)
     {
         var reading = await SituationReader.ReadAsync(node, tracker.State?.Leader?.Node, cancellationToken);
-        return await tracker.UpdateAsync(status, job, reading, cancellationToken);
+        var situation = await tracker.UpdateAsync(status, job, reading, cancellationToken);
+        settings.Observe(tracker.State!);
+        return situation;
     }
 
     private async Task<bool> DecideAndActAsync(NodeSituation situation, CancellationToken cancellationToken)

@@ -31,6 +31,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private readonly NodeRound _round;
     private readonly RoleWatch _roleWatch = new();
     private readonly RoleLoop _roles;
+    private readonly SettingsLoop _settings;
     private readonly CancellationTokenSource _stopping = new();
     private Task _rounds = Task.CompletedTask;
 
@@ -66,12 +67,16 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         Commands = new NodeCommands(_node, leader, start, election, promotion, _failsafe, rejoin, _roles, _stopping.Token);
         var actions = new NodeActions(
             _node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
-        _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start, new ReadOnlyFallback(_node, stepDown));
+        _settings = new SettingsLoop(_node, new LimitRestart(_node, start, () => IsClusterSuspended));
+        _round = new NodeRound(
+            _node, _situation, actions, _failover, _leaderWatch, start, new ReadOnlyFallback(_node, stepDown), _settings);
     }
 
     public override NodeCommands Commands { get; }
 
     public ILeaseGrantor Grantor => _grant;
+
+    public ISettingsAgent Settings => new SettingsCommands(_node);
 
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
     public NodeMemory Memory => _node.Memory;
@@ -122,7 +127,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
             // Record heartbeats as they arrive. A round would see them late.
             TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
-            _standbyLease.RunAsync(token), _revocation.RunAsync(token), WatchBackendsAsync(token),
+            _standbyLease.RunAsync(token), _revocation.RunAsync(token), WatchBackendsAsync(token), _settings.RunAsync(token),
             WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token));
         await (_rounds = RunRoundsAsync(token));
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)

@@ -17,7 +17,8 @@ internal static class SituationReader
     {
         var expected = lastLeader == node.Self.Name ? null : lastLeader;
         var state = await ClusterState.ReadAsync(
-            node.Store, node.Config, expected is null ? [] : [StoreKeys.Nodes + expected], cancellationToken);
+            node.Store, node.Config, expected is null ? [StoreKeys.Settings] : [StoreKeys.Settings, StoreKeys.Nodes + expected],
+            cancellationToken);
         var generation = node.Store.Generation;
         var report = state.Leader is not { Node: var leader } || leader == node.Self.Name ? null
             : leader != expected ? await node.ReportOfAsync(leader, cancellationToken)

@@ -35,10 +35,16 @@ internal static class ManagerCapabilities
 
     /// <summary>The error for a request that needs a capability which the manager lacks.</summary>
     /// <param name="what">The request, as a noun phrase.</param>
-    public static PgClusterException Unsupported(this ClusterManager manager, string what, string target) =>
+    /// <param name="remedy">What to do instead; null for a general hint.</param>
+    public static PgClusterException Unsupported(this ClusterManager manager, string what, string target, string? remedy = null) =>
         new(Reason.NotSupportedHere, $"{what} is not supported while {manager} manages the cluster (cluster.manager)")
         {
             Target = target,
-            Remedy = $"use the tools of {manager}, such as pcs or crm",
+            Remedy = remedy ?? $"use the tools of {manager}, such as pcs or crm",
         };
+
+    /// <summary>How settings are changed under a manager that controls the servers itself.</summary>
+    public static string SettingsRemedy(this ClusterManager manager) => manager == ClusterManager.Pacemaker
+        ? "edit the files on each node, and run SELECT pg_reload_conf(); to restart, run pcs resource restart or crm resource restart"
+        : "";
 }

@@ -192,6 +192,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                 IsAhead = isAhead,
                 Address = a.Report?.Address,
                 CannotLead = a.Report?.CannotLead,
+                Settings = a.Report?.Settings,
                 RecordsAreOutdated = a.Report?.RecordsAreOutdated == true,
                 Manager = a.Report?.Manager,
             };

@@ -91,6 +91,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>The agent's reason why this node must not become the leader; null when it is eligible.</summary>
     public string? CannotLead { get; init; }
 
+    /// <summary>See <see cref="NodeReport.Settings"/>.</summary>
+    public SettingsStatus? Settings { get; init; }
+
     /// <summary>True when its agent has seen the etcd revision decrease. See <see cref="Rules.CommitQuorum.RecordsAreOutdated"/>.</summary>
     public bool RecordsAreOutdated { get; init; }
 

@@ -16,6 +16,8 @@ internal interface IPostgresServer : IAsyncDisposable
 
     IServerSettings Settings { get; }
 
+    IServerConfiguration Configuration { get; }
+
     IStandbySource StandbySource { get; }
 
     IServerSetup Setup { get; }

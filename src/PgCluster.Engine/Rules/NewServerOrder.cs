@@ -105,9 +105,9 @@ internal static class NewServerAccess
         ];
     }
 
-    private static string Address(string host) => IPAddress.TryParse(host, out var address)
+    public static string Address(string host) => IPAddress.TryParse(host, out var address)
         ? $"{address}/{(address.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6 ? "128" : "32")}"
         : host;
 
-    private static string Quote(string role) => $"\"{role.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+    public static string Quote(string role) => $"\"{role.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
 }

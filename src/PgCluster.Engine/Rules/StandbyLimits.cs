@@ -16,6 +16,9 @@ internal readonly record struct StandbyShortage(string Setting, long Has, long N
 /// </summary>
 internal static class StandbyLimits
 {
+    public static IReadOnlyList<string> Names { get; } =
+        ["max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_wal_senders", "max_worker_processes"];
+
     /// <summary>The settings that are too low on the standby. A setting that is unknown on either side is omitted.</summary>
     /// <param name="standby">The standby's values.</param>
     /// <param name="primary">The primary's values, from the running server or from pg_control.</param>

@@ -43,6 +43,11 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(RolePlan))]
 [JsonSerializable(typeof(ClusterDaemon))]
 [JsonSerializable(typeof(State.DaemonOrder))]
+[JsonSerializable(typeof(SettingsRecord))]
+[JsonSerializable(typeof(SettingsRevision))]
+[JsonSerializable(typeof(SettingsTrial))]
+[JsonSerializable(typeof(NodeConfiguration))]
+[JsonSerializable(typeof(IReadOnlyDictionary<string, ServerSetting>))]
 internal sealed partial class EngineJson : JsonSerializerContext
 {
     /// <summary>Reads what was written as JSON; null when it is not that, or nothing.</summary>

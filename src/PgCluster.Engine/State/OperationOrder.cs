@@ -14,6 +14,8 @@ internal sealed record OperationOrder(OperationPlan Plan, FailoverConfig Options
 
     public NodeSuspensionRequest? Suspension { get; init; }
 
+    public SettingsRequest? Settings { get; init; }
+
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationOrder);
 
     /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>

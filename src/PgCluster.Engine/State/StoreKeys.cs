@@ -62,4 +62,13 @@ internal sealed record StoreKeys(string Primary)
 
     /// <summary>Prefix of what the cluster has agreed on about its nodes.</summary>
     public const string Members = "/members/";
+
+    /// <summary>The desired PostgreSQL settings and pg_hba.conf rules; absent until they are first changed.</summary>
+    public const string Settings = "/settings";
+
+    /// <summary>Prefix of the accepted revisions of <see cref="Settings"/>, without their secrets.</summary>
+    public const string SettingsHistory = "/settings-history/";
+
+    public static string SettingsRevision(long number) =>
+        SettingsHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
 }

@@ -17,6 +17,8 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
     public IOperationHost Operations(string name) => inner.Operations(name);
 
+    public ISettingsAgent Settings(string name) => inner.Settings(name);
+
     public IPoolerAgent Pooler(string name, string keeper) => new Keeper(inner.Pooler(name, keeper), this);
 
     public IDaemonControl Daemons(string keeper) => inner.Daemons(keeper);

@@ -43,6 +43,9 @@ public sealed class PreviousReleaseTests(PreviousReleaseLab lab) : IClassFixture
         await lab.SettledNodesAsync();
         Assert.Null((await lab.Store.GetLastLeaderAsync(Token))!.Flushed);
 
+        var change = await lab.Cluster.PrepareAsync(Settings.SettingsLab.Set(("work_mem", "8MB")), Token);
+        Assert.Contains("too old to manage settings", change.Plan.Refusal?.Message, StringComparison.Ordinal);
+
         var daemons = lab.Info.Processes.Select(p => p.Name)
             .Where(name => name.Split('-')[0] is "agent" or "proxy" && name != "agent-" + nodes[1]);
         foreach (var daemon in daemons)

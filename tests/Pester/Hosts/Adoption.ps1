@@ -40,11 +40,16 @@ $seen.Reinstalled = Measure-Client (Split-Uri $uri) {
 }
 $seen.KeptServer = $started[0] -eq (Invoke-Sql pg01 'SELECT pg_postmaster_start_time()')
 
+$seen.Access = "$((Add-PgClusterAccess 'host shop web 10.9.0.0/16 scram-sha-256').Outcome)"
+
 # The server of pg01 is still the one that Debian's unit has started.
 $seen.Reboots = @(Measure-Reboot pg01 $uri)
 $seen.FailedOver = (Invoke-PgFailover pg01 -Confirm:$false).NewPrimary
 Wait-Healthy
+$seen.Changed = Measure-Client (Split-Uri $uri) { $null = Set-PgClusterSetting @{ max_connections = 150; work_mem = '9MB' } -Confirm:$false }
 $seen.Added = "$((Add-PgClusterNode pg04 -Install).Outcome)"
 Wait-Healthy
 $seen.Reboots += Measure-Reboot pg02, pg03, pg04 $uri -AsPrimary
 $seen.Nodes = (Get-PgClusterNode | Where-Object State -EQ Running).Name
+$seen.Values = $hosts + 'pg04' | ForEach-Object { Invoke-Sql $_ "SELECT setting || ' ' || sourcefile FROM pg_settings WHERE name = 'max_connections'" }
+$seen.Drift = @(Compare-PgClusterSetting | ForEach-Object { "$_" })

@@ -23,6 +23,8 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
 
     public IPoolerAgent Pooler(string name, string keeper) => Connect<IPoolerAgent>(name, a => a.Keeper!, Reason.PoolerUnreachable);
 
+    public ISettingsAgent Settings(string name) => throw new NotSupportedException();
+
     public IDaemonControl Daemons(string keeper) => throw new NotSupportedException();
 
     public async Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken)

@@ -25,6 +25,8 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
 
     public IServerSettings Settings { get; }
 
+    public IServerConfiguration Configuration => throw new NotSupportedException("A simulated cluster does not manage settings.");
+
     public IStandbySource StandbySource { get; }
 
     public IServerSetup Setup => throw new NotSupportedException("A simulated cluster exists from the beginning.");

@@ -10,7 +10,10 @@ public sealed partial class SettingsWriterTests
     /// <summary>NodeFiles saves and restores the file as a whole, around a rewind or a base backup.</summary>
     [Fact]
     public void Only_ServerSettings_writes_server_settings() => Assert.Equal(
-        [Folder + "NodeFiles.cs", Folder + "ServerSettings.cs"],
+        [
+            Folder + "Configuration/ConfigurationQuery.cs", Folder + "Configuration/ScratchServer.cs", Folder + "NodeFiles.cs",
+            Folder + "ServerSettings.cs",
+        ],
         SourceTree.Files("src", "*.cs").Where(file => File.ReadLines(SourceTree.PathOf(file)).Any(Access().IsMatch)));
 
     [Theory]

@@ -15,7 +15,8 @@ public sealed partial class CommandTreeTests
     [
         "nodes list", "nodes wait", "poolers list", "poolers connection-string", "daemons list", "daemons test", "top", "watch", "check",
         "health", "quorum", "durability", "election", "history", "logs", "roles plan", "switchover status", "switchover compare",
-        "switchover log", "config show", "playground list", "completion", "attach",
+        "switchover log", "config show", "playground list", "completion", "attach", "settings get", "settings export",
+        "settings compare", "access list",
     ];
 
     [Fact]
@@ -161,7 +162,7 @@ public sealed partial class CommandTreeTests
             yield return "a timeout must be a DurationOption";
         }
 
-        if (isGroup && command.Name.EndsWith('s') && !command.Aliases.Contains(command.Name[..^1]))
+        if (isGroup && command.Name is [.., not 's', 's'] && !command.Aliases.Contains(command.Name[..^1]))
         {
             yield return "a plural needs the singular as an alias";
         }

@@ -65,6 +65,7 @@ internal static class NotificationTitle
         OperationKinds.Failover when e is { OldPrimary: { } from, Node: { } to } && from != to => $"Failover from {from} to {to}",
         OperationKinds.Failover => "Failover",
         OperationKinds.Restart => $"Restart of {e.Node}",
+        OperationKinds.Settings => "Changing the PostgreSQL settings",
         OperationKinds.Repair => $"Repair of {e.Node}",
         OperationKinds.Role => $"Replication role change of {e.Node}",
         OperationKinds.Handover => $"Draining node {e.Node}",

@@ -37,6 +37,7 @@ internal static class Checkup
         .. AccessCheckup.Run(facts.Config, facts.OpenFiles),
         .. Servers(facts),
         .. InspectionChecks.Run(facts.View),
+        .. SettingsChecks.Checkup(facts.View),
         .. PoolerCheckup.Run(facts),
     ];
 

@@ -75,6 +75,7 @@ internal sealed class OperationHost(ClusterScope cluster) : IOperationHost
         { Failover: { HeldLockKey: null } failover } =>
             FailoverOperation.For(scope, failover with { Target = order.Plan.To, AllowDataLoss = false }),
         { Restart: { } restart } => new RestartOperation(scope, restart),
+        { Settings: { } settings } => new SettingsOperation(scope, settings),
         { Suspension: { } suspension } => new NodeSuspensionOperation(scope, suspension),
         _ => null,
     };

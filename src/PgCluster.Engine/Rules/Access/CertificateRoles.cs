@@ -42,7 +42,7 @@ internal static class CertificateRoles
         NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
         "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
-        GetRevokedGrant);
+        GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings");
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

@@ -40,6 +40,9 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// <summary>The job that runs on the node; null when there is none, and from an older agent.</summary>
     public NodeJob? Job { get; init; }
 
+    /// <summary>The state of the managed settings; null when the cluster has none, and from an older agent.</summary>
+    public SettingsStatus? Settings { get; init; }
+
     /// <summary>What the agent sees of Pacemaker; null where that is not the cluster's manager.</summary>
     public State.PacemakerReport? Pacemaker { get; init; }
 

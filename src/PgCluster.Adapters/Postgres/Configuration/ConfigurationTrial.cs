@@ -1,0 +1,102 @@
+using System.Globalization;
+using Npgsql;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Tests a revision with this node's own programs, libraries and files. Only a start and a login find every mistake: a missing library in
+/// session_preload_libraries, for example, lets the server start and then refuses every session.
+/// </summary>
+internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings settings, ManagedFiles files)
+{
+    private const string AccessErrorSql =
+        "SELECT min(line_number || ' ' || coalesce(error, 'invalid rule')) FROM pg_hba_file_rules WHERE type IS NULL";
+
+    private static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"];
+
+    internal async Task<SettingsTrial> RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var accessFile = files.Access is null ? null : await settings.ReadConfiguredAsync("hba_file", cancellationToken);
+            if (new[] { server.MainConfigFile, accessFile }.OfType<string>().Select(Path.GetDirectoryName)
+                .FirstOrDefault(directory => !WriteAccess.IsGranted(directory!, server.Owner)) is { } closed)
+            {
+                return new($"the PostgreSQL user cannot write to the directory {closed}");
+            }
+
+            using var scratch = new ScratchServer(server);
+            await scratch.CreateAsync(
+                ManagedText.WithSettings(new ManagedFile(server.MainConfigFile, server.Owner, server.Time).Bytes, files),
+                cancellationToken);
+            return await FindMemoryShortageAsync(scratch, cancellationToken) is { } shortage
+                ? new(shortage)
+                : await scratch.RunAsync(await TlsArgumentsAsync(scratch, cancellationToken), InspectAsync, cancellationToken);
+
+            Task<SettingsTrial> InspectAsync(NpgsqlConnection connection) => this.InspectAsync(scratch, connection, cancellationToken);
+        }
+        catch (ScratchServerException e) when (e.Message.Contains("could not map anonymous shared memory", StringComparison.Ordinal))
+        {
+            return new(null) { Untested = $"the host has no memory for a second server ({e.Message})" };
+        }
+        catch (Exception e) when (e is ScratchServerException or PostgresException)
+        {
+            return new(e is PostgresException login ? $"a login fails: {login.MessageText}" : e.Message);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or NpgsqlException or TimeoutException)
+        {
+            throw server.Unavailable("could not run a temporary server to test the settings", e);
+        }
+    }
+
+    private async Task<SettingsTrial> InspectAsync(ScratchServer scratch, NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        if (files.Access is { } rules)
+        {
+            // The view reads the file, so the rules need not admit this session.
+            scratch.WriteAccessFile(string.Join('\n', rules));
+            var invalid = await PostgresConnection.ScalarAsync(connection, AccessErrorSql, cancellationToken);
+            if (invalid?.Split(' ', 2) is [var line, var error])
+            {
+                return new($"the rule '{rules[int.Parse(line, CultureInfo.InvariantCulture) - 1]}' is invalid: {error}");
+            }
+        }
+
+        return new(null) { Settings = await ConfigurationQuery.ReadSettingsAsync(connection, isTrial: true, cancellationToken) };
+    }
+
+    /// <summary>Checked before the start: a kernel that overcommits would grant the memory, and then kill the real server.</summary>
+    private async Task<string?> FindMemoryShortageAsync(ScratchServer scratch, CancellationToken cancellationToken)
+    {
+        var needed = PostgresBinaries.ReadMajor(server.Options.DataDirectory) >= 15
+            ? ConfigurationQuery.Number(await scratch.ReadAsync("shared_memory_size", cancellationToken))
+            : ConfigurationQuery.Number(await scratch.ReadAsync("shared_buffers", cancellationToken)) / 128;
+        var memory = (await File.ReadAllLinesAsync("/proc/meminfo", cancellationToken))
+            .Select(line => line.Split([':', ' '], StringSplitOptions.RemoveEmptyEntries))
+            .ToDictionary(line => line[0], line => ConfigurationQuery.Number(line[1]) / 1024);
+        var (available, what) = await scratch.ReadAsync("huge_pages", cancellationToken) == "on"
+            ? (memory.GetValueOrDefault("Hugetlb"), "huge pages")
+            : (memory["MemTotal"], "memory");
+        return needed > available
+            ? string.Create(CultureInfo.InvariantCulture,
+                $"the server would need {needed} MB of shared memory, but the host has {available} MB of {what}")
+            : null;
+    }
+
+    /// <summary>Relative paths refer to the real data directory.</summary>
+    private async Task<IReadOnlyList<string>> TlsArgumentsAsync(ScratchServer scratch, CancellationToken cancellationToken)
+    {
+        var arguments = new List<string>();
+        foreach (var name in await scratch.ReadAsync("ssl", cancellationToken) == "on" ? TlsFiles : [])
+        {
+            if (await scratch.ReadAsync(name, cancellationToken) is { Length: > 0 } file && !Path.IsPathRooted(file))
+            {
+                arguments.Add($"--{name}={server.InData(file)}");
+            }
+        }
+
+        return arguments;
+    }
+}

@@ -1,0 +1,109 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Client;
+
+// The PostgreSQL settings and pg_hba.conf rules of the whole cluster.
+internal sealed partial class ClusterConnection
+{
+    public async Task<IOperation<IReadOnlyList<SettingChange>>> PrepareAsync(SettingsRequest request, CancellationToken cancellationToken)
+    {
+        var change = new SettingsOperation(await SettingsScopeAsync(cancellationToken), request);
+        await change.PlanAsync(cancellationToken);
+        return new SettingsChange(DelegatedOperation.Of(change, order => order with { Settings = request }), change.Details);
+    }
+
+    /// <summary>Every setting of the nodes that respond, and a warning for each other node.</summary>
+    public async Task<(IReadOnlyList<ClusterSetting> Settings, IReadOnlyList<string> Warnings)> GetSettingsAsync(
+        CancellationToken cancellationToken)
+    {
+        var survey = await SettingsSurvey.ReadAsync(await SettingsScopeAsync(cancellationToken), cancellationToken);
+        return survey.Servers.Count == 0
+            ? throw survey.Unread.Values.First()
+            : ([.. SettingsListing.Settings(survey, Name)],
+                [.. survey.Unread.Select(node => $"{node.Key} is omitted: {node.Value.Message}")]);
+    }
+
+    /// <summary>The managed rules, or those that the first change would import from the primary.</summary>
+    public async Task<IReadOnlyList<ClusterAccessRule>> GetAccessAsync(CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        var stored = SettingsRecord.Read(await _store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access;
+        return [.. SettingsListing.Rules(stored ?? await ImportAccessAsync(cluster, cancellationToken), cluster.Config)];
+    }
+
+    /// <summary>
+    /// The text of a settings file, with secrets masked. A part that is not managed yet is exported as it would be imported.
+    /// </summary>
+    /// <param name="revision">An earlier revision; null for the current one.</param>
+    public async Task<string> ExportSettingsAsync(long? revision, CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        var shown = SettingSecrets.Show(revision is { } number ? await ReadRevisionAsync(number, cancellationToken) : await CurrentAsync());
+        return new SettingsFile(shown.Settings, shown.Access?.Rules).ToString();
+
+        async Task<SettingsRevision> CurrentAsync()
+        {
+            var survey = await SettingsSurvey.ReadAsync(cluster, cancellationToken);
+            return survey.Record.Current.Settings is null && survey.Unread.Values.FirstOrDefault() is { } error ? throw error : new(0)
+            {
+                Settings = survey.ManagedOrImported,
+                Access = survey.Record.Current.Access ?? await ImportAccessAsync(cluster, cancellationToken),
+            };
+        }
+    }
+
+    /// <summary>The differences between the nodes and the stored settings, and between those and a file.</summary>
+    /// <param name="fileText">The text of a settings file; null for none.</param>
+    public async Task<IReadOnlyList<SettingDifference>> CompareSettingsAsync(string? fileText, CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        var survey = await SettingsSurvey.ReadAsync(cluster, cancellationToken);
+        if (fileText is null && survey is { Record.Current.Number: 0, StoreIsBehind: false })
+        {
+            throw new PgClusterException(
+                Reason.InvalidArgument, $"cluster {Name} does not manage any settings, so there is nothing to compare")
+            {
+                Remedy = "run Get-PgClusterSetting | Where-Object Differs to compare the nodes with each other",
+            };
+        }
+
+        var leader = (await _store.GetLeaderAsync(cancellationToken))?.Node;
+        var reference = survey.Servers.Keys.OrderBy(node => node != leader).FirstOrDefault() ?? throw survey.Unread.Values.First();
+        var file = fileText is null ? null : SettingsProposal.Of(new() { FileText = fileText }, survey, cluster.Config, reference);
+        return [.. file is null ? [] : SettingsDrift.OfFile(file, survey), .. SettingsDrift.OfNodes(survey, cluster.Config)];
+    }
+
+    private async Task<SettingsRevision> ReadRevisionAsync(long number, CancellationToken cancellationToken) =>
+        SettingsRevision.FromJson((await _store.GetAsync(StoreKeys.SettingsRevision(number), cancellationToken))?.Value)
+        ?? throw new PgClusterException(
+            Reason.InvalidArgument, string.Create(CultureInfo.InvariantCulture, $"cluster {Name} has no revision {number} of its settings"))
+        {
+            Remedy = "check the number with Get-PgClusterHistory; the last 100 accepted revisions are kept",
+        };
+
+    private async Task<AccessRules> ImportAccessAsync(ClusterScope cluster, CancellationToken cancellationToken)
+    {
+        var leader = (await _store.GetLeaderAsync(cancellationToken))?.Node
+            ?? throw new PgClusterException(Reason.NoPrimary, "cannot read pg_hba.conf of the primary: the cluster has no leader");
+        var (servers, errors) = await SettingsSurvey.AskAsync(
+            cluster, [leader], NodeInspection.StepTimeout, (agent, ct) => agent.ReadAsync(ct), cancellationToken);
+        return AccessEdit.Import(leader, servers.GetValueOrDefault(leader) ?? throw errors[leader], cluster.Config);
+    }
+
+    private async Task<ClusterScope> SettingsScopeAsync(CancellationToken cancellationToken) => Manager.Has(ManagerCapability.ServerControl)
+        ? (await _sites.NowAsync(cancellationToken)).Scope
+        : throw Manager.Unsupported("managing settings and pg_hba.conf", Name, Manager.SettingsRemedy());
+
+    private sealed record SettingsChange(IOperation Operation, IReadOnlyList<SettingChange> Details)
+        : IOperation<IReadOnlyList<SettingChange>>
+    {
+        public OperationPlan Plan => Operation.Plan;
+
+        public Task<OperationReport> RunAsync(IOperationObserver? observer, CancellationToken cancellationToken) =>
+            Operation.RunAsync(observer, cancellationToken);
+    }
+}

@@ -1,0 +1,27 @@
+using System.Management.Automation;
+using PgCluster.Client;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Returns the differences between the cluster's settings, its nodes and a settings file.</summary>
+[Cmdlet(VerbsData.Compare, "PgClusterSetting")]
+[OutputType(typeof(SettingDifference))]
+public sealed class ComparePgClusterSettingCommand : ClusterCmdlet
+{
+    /// <summary>The settings file. Without it, only the nodes are compared with the cluster's settings.</summary>
+    [Parameter(Position = 0)]
+    [ValidateNotNullOrEmpty]
+    public string? Path { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var text = Path is null ? null
+            : SettingsPresentation.ReadFile(await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path)));
+        foreach (var difference in await Cluster.CompareSettingsAsync(text, cancellationToken))
+        {
+            await pipeline.WriteAsync(difference);
+        }
+    }
+}

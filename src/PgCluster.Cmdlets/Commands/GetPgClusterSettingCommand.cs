@@ -1,0 +1,40 @@
+using System.Management.Automation;
+using PgCluster.Client;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Returns the PostgreSQL settings of the nodes, with the source of each value.</summary>
+[Cmdlet(VerbsCommon.Get, "PgClusterSetting")]
+[OutputType(typeof(ClusterSetting))]
+public sealed class GetPgClusterSettingCommand : ClusterCmdlet
+{
+    /// <summary>The names of the settings. The default is all settings that are configured on at least one node.</summary>
+    [Parameter(Position = 0)]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    public string[]? Setting { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var (settings, warnings) = await Cluster.GetSettingsAsync(cancellationToken);
+        foreach (var warning in warnings)
+        {
+            pipeline.Warning(warning);
+        }
+
+        var (found, missing) = NamePattern.Select(settings, Setting, setting => setting.Name);
+        foreach (var setting in Setting is null ? SettingsPresentation.Configured(found) : found)
+        {
+            await pipeline.WriteAsync(setting);
+        }
+
+        foreach (var name in missing)
+        {
+            await pipeline.WriteErrorAsync(
+                ErrorTable.ToRecord(
+                    new PgClusterException(Reason.InvalidArgument, $"PostgreSQL has no setting named {name}") { Target = name }));
+        }
+    }
+}

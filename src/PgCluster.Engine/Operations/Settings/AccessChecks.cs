@@ -1,0 +1,82 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>
+/// Finds the logins that new pg_hba.conf rules would refuse. A reload does not affect connected sessions, so it would go unnoticed.
+/// </summary>
+internal static class AccessChecks
+{
+    /// <summary>The check whose warning requires a confirmation.</summary>
+    public const string Sessions = "AccessSessions";
+
+    public static IEnumerable<PreflightCheck> Run(SettingsSurvey survey, SettingsProposal proposal, ClusterConfig config)
+    {
+        var rules = ManagedAccess.Compose(proposal.Next.Access!, config);
+        PreflightCheck[] refusals = [.. survey.Servers.SelectMany(node => Refusals(node.Key, node.Value, rules, config)).Distinct()];
+        HbaRule[] added = [.. proposal.Next.Access!.Rules.Except(proposal.Before.Access!.Rules).Select(HbaRule.Parse)];
+        return
+        [
+            .. refusals.Length > 0 ? refusals : [new(Sessions, CheckStatus.Passed, "the new rules accept every connected session")],
+            .. from rule in added
+               let earlier = rules.TakeWhile(r => r != rule).FirstOrDefault(r => HbaMatcher.Shadows(r, rule))
+               where earlier is not null
+               select new PreflightCheck("AccessOrder", CheckStatus.Warning,
+                   SettingSecrets.ShowRule($"'{rule.Text}' has no effect, because '{earlier.Text}' matches first"),
+                   "choose another position"),
+            .. added.Where(rule => rule is { Method: "trust", Type: not "local" }).Select(rule => new PreflightCheck(
+                SettingsChecks.Guarantees, CheckStatus.Warning, $"'{rule.Text}' admits clients without authentication")),
+        ];
+    }
+
+    /// <summary>An error in pg_hba.conf would make every node's confirmation fail, and the rollback too.</summary>
+    public static IEnumerable<PreflightCheck> OfUnchangedFiles(SettingsSurvey survey) =>
+        from node in survey.Servers
+        from error in node.Value.Errors
+        where error.Contains(node.Value.Settings["hba_file"].Value, StringComparison.Ordinal)
+        select new PreflightCheck(
+            "ConfigurationFiles", CheckStatus.Failed, $"{node.Key}: {error}", "correct the file", Reason.InvalidConfiguration);
+
+    private static IEnumerable<PreflightCheck> Refusals(
+        string node, NodeConfiguration server, IReadOnlyList<HbaRule> rules, ClusterConfig config)
+    {
+        var (matcher, old) = (new HbaMatcher(server.Addresses), SettingsAssessment.RulesIn(server));
+        string[] members = [.. config.Nodes.Select(n => n.Host).SelectMany(matcher.AddressesOf)];
+        string[] poolers = [.. ManagedAccess.PoolerHosts(config).SelectMany(matcher.AddressesOf)];
+        var usesTls = server.Settings.GetValueOrDefault("ssl")?.Value == "on";
+
+        // An idle pooler has no session.
+        foreach (var login in server.Logins.Concat(
+            poolers.Select(address => new SessionLogin(address, HbaMatcher.AnyName, HbaMatcher.AnyName, usesTls))))
+        {
+            var (before, (after, isCertain)) = (matcher.Find(old, login).Rule, matcher.Find(rules, login));
+            var effect = after is not { Rejects: false } ? $"{(isCertain ? "refuse" : "may refuse")} {Describe(login)}"
+                : !isCertain ? $"may refuse {Describe(login)}"
+                : before is { Rejects: false } && NeedsOtherCredentials(before, after)
+                    ? $"require {after.Method.Split(' ')[0]} authentication of {Describe(login)}"
+                : null;
+            if (effect is not null && before is not { Rejects: true })
+            {
+                var isMember = poolers.Contains(login.Address) || (login.Database is null && members.Contains(login.Address));
+                yield return isMember && isCertain
+                    ? new("AccessMembers", CheckStatus.Failed,
+                        $"on {node}, the new rules {effect}, which is a node or pooler of the cluster",
+                        "change the rules; to exclude a role that uses a pooler, terminate its sessions first", Reason.InvalidArgument)
+                    : new(Sessions, CheckStatus.Warning, $"on {node}, the new rules {effect}",
+                        "connected sessions continue, but cannot reconnect");
+            }
+        }
+    }
+
+    private static bool NeedsOtherCredentials(HbaRule before, HbaRule after) =>
+        before.Method != after.Method && after.Method != "trust" && !(IsPassword(before) && IsPassword(after));
+
+    private static bool IsPassword(HbaRule rule) => rule.Method is "scram-sha-256" or "md5" or "password";
+
+    private static string Describe(SessionLogin login) => login.Sessions == 0 ? $"logins from {login.Address}" : string.Create(
+        CultureInfo.InvariantCulture,
+        $"{login.User} on {login.Database ?? "replication"} from {login.Address ?? "the Unix socket"} (sessions: {login.Sessions})");
+}

@@ -1,0 +1,19 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Ports;
+
+/// <summary>
+/// An agent's part in managing the cluster's settings. No call changes the node: agents take the desired state from etcd.
+/// </summary>
+internal interface ISettingsAgent
+{
+    /// <summary>Reads the running server's configuration.</summary>
+    Task<NodeConfiguration> ReadAsync(CancellationToken cancellationToken);
+
+    /// <summary>Tests a revision on a temporary server.</summary>
+    Task<SettingsTrial> TryAsync(SettingsRevision revision, CancellationToken cancellationToken);
+
+    /// <summary>Returns when the running server has loaded a revision without errors, and accepts a new login.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>, with the cause.</exception>
+    Task<NodeConfiguration> ConfirmAsync(long revision, CancellationToken cancellationToken);
+}

@@ -1,0 +1,148 @@
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using System.Numerics;
+using System.Text.RegularExpressions;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>A rule of pg_hba.conf. Names keep their quotes, because a quoted keyword is an ordinary name.</summary>
+/// <param name="Address">A network with its prefix length, a host name or a keyword; empty for the type local.</param>
+/// <param name="Method">The authentication method, followed by its options.</param>
+internal sealed partial record HbaRule(string Type, string Database, string User, string Address, string Method)
+{
+    private const string Form = "expected TYPE DATABASE USER ADDRESS METHOD, for example: hostssl app app 10.0.0.0/24 scram-sha-256";
+
+    private static readonly string[] Types = ["local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc"];
+
+    private static readonly string[] Methods =
+    [
+        "scram-sha-256", "md5", "password", "trust", "reject", "cert", "peer", "ident", "gss", "sspi", "ldap", "radius", "pam", "bsd",
+        "oauth",
+    ];
+
+    /// <summary>The comment at the end of the line; empty for none.</summary>
+    public string Comment { get; init; } = "";
+
+    public bool Rejects => Method == "reject";
+
+    /// <summary>The line without its comment, which identifies the rule.</summary>
+    public string Text => string.Join(' ', new[] { Type, Database, User, Address, Method }.Where(part => part.Length > 0));
+
+    /// <summary>Parses every rule of a file.</summary>
+    /// <exception cref="FormatException">The message names the line.</exception>
+    public static IReadOnlyList<HbaRule> ParseFile(string text)
+    {
+        var (rules, continued) = (new List<HbaRule>(), "");
+        foreach (var (index, part) in text.ReplaceLineEndings("\n").Split('\n').Index())
+        {
+            var line = (continued + part).Trim();
+            continued = part.EndsWith('\\') ? continued + part[..^1] : "";
+            try
+            {
+                rules.AddRange(continued.Length > 0 || line is "" or ['#', ..] ? [] : [Parse(line)]);
+            }
+            catch (FormatException e)
+            {
+                throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"line {index + 1}: {e.Message}"), e);
+            }
+        }
+
+        return rules;
+    }
+
+    /// <exception cref="FormatException">The message does not quote options, which may be secret.</exception>
+    public static HbaRule Parse(string line)
+    {
+        if (line.Any(c => (char.IsControl(c) && c != '\t') || c == '\uFFFD') || line.TrimEnd().EndsWith('\\'))
+        {
+            throw new FormatException("a rule must be one line of UTF-8 text");
+        }
+
+        var parts = Line().Match(line);
+        if (!parts.Success)
+        {
+            throw new FormatException("a double quote is not closed");
+        }
+
+        var fields = new Queue<string>(
+            Field().Matches(parts.Groups[1].Value).Select(field => SpaceAfterComma().Replace(field.Value, "$1")));
+        var type = Next().ToLowerInvariant();
+        if (!Types.Contains(type))
+        {
+            throw new FormatException(type.StartsWith("include", StringComparison.Ordinal)
+                ? "include directives are not supported; copy the included rules into the file"
+                : $"unknown connection type '{type}'; {Form}");
+        }
+
+        var (database, user) = (Names(Next()), Names(Next()));
+        var address = type == "local" ? "" : AddressOf(Next(), fields);
+        var method = Next().ToLowerInvariant();
+        return Methods.Contains(method)
+            ? new(type, database, user, address, string.Join(' ', [method, .. fields])) { Comment = parts.Groups[2].Value.Trim() }
+            : throw new FormatException(
+                $"unknown authentication method '{method.Split('=')[0]}'; the methods are {string.Join(", ", Methods)}");
+
+        string Next() => fields.TryDequeue(out var field) ? field : throw new FormatException($"the rule is incomplete; {Form}");
+    }
+
+    /// <summary>The items of <see cref="Database"/> or <see cref="User"/>.</summary>
+    public static IEnumerable<string> Split(string list) => Item().Matches(list).Select(item => item.Value);
+
+    public override string ToString() => Comment.Length > 0 ? $"{Text} # {Comment}" : Text;
+
+    private static string Names(string list) => Split(list).Any(name => name.StartsWith('@'))
+        ? throw new FormatException("lists in files (@name) are not supported; write the names into the rule")
+        : list;
+
+    /// <summary>PostgreSQL takes a mistyped address such as 10.0.0.300 for a host name, and reports no error.</summary>
+    private static string AddressOf(string text, Queue<string> following)
+    {
+        var host = text.Split('/')[0];
+        if (!host.Contains(':', StringComparison.Ordinal) && !host.All(c => char.IsAsciiDigit(c) || c == '.'))
+        {
+            return host == text && HostName().IsMatch(text) ? text : throw new FormatException($"'{text}' is not a network or a host name");
+        }
+
+        if (!IPAddress.TryParse(host, out var address)
+            || (address.AddressFamily == AddressFamily.InterNetwork && address.ToString() != host))
+        {
+            throw new FormatException($"'{host}' is not a valid IP address");
+        }
+
+        var bits = address.GetAddressBytes().Length * 8;
+        if (host == text)
+        {
+            var mask = following.TryPeek(out var next) && IPAddress.TryParse(next, out _) ? IPAddress.Parse(following.Dequeue()) : null;
+            return string.Create(CultureInfo.InvariantCulture, $"{address}/{(mask is null ? bits : PrefixOf(mask))}");
+        }
+
+        return int.TryParse(text.AsSpan(host.Length + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var prefix) && prefix <= bits
+            ? string.Create(CultureInfo.InvariantCulture, $"{address}/{prefix}")
+            : throw new FormatException($"'{text}' has an invalid prefix length");
+    }
+
+    private static int PrefixOf(IPAddress mask)
+    {
+        var bytes = mask.GetAddressBytes();
+        var ones = bytes.Sum(b => BitOperations.PopCount(b));
+        return Enumerable.Range(0, ones).All(bit => (bytes[bit / 8] & (0x80 >> (bit % 8))) != 0)
+            ? ones
+            : throw new FormatException($"the network mask {mask} is not contiguous");
+    }
+
+    [GeneratedRegex("""^((?:"[^"]*"|[^"#])*)(?:#(.*))?$""")]
+    private static partial Regex Line();
+
+    [GeneratedRegex("""(?:"[^"]*"|,\s*|[^\s",])+""")]
+    private static partial Regex Field();
+
+    [GeneratedRegex("""("[^"]*"|,)(?:(?<=,)\s+)?""")]
+    private static partial Regex SpaceAfterComma();
+
+    [GeneratedRegex("""(?:"[^"]*"|[^",])+""")]
+    private static partial Regex Item();
+
+    [GeneratedRegex(@"^[\w.-]+$")]
+    private static partial Regex HostName();
+}

@@ -1,0 +1,36 @@
+namespace PgCluster.Engine.Rules;
+
+/// <summary>Decides which settings the cluster may manage, and which values weaken its guarantees.</summary>
+internal static class SettingPolicy
+{
+    /// <summary>The custom setting that shows which revision a server has loaded.</summary>
+    public const string Revision = "pgcluster.revision";
+
+    private static readonly string[] FileLocations =
+        ["config_file", "data_directory", "external_pid_file", "hba_file", "ident_file", "stats_temp_directory"];
+
+    private static readonly string[] HostSpecific = ["cluster_name", "listen_addresses", "unix_socket_directories"];
+
+    /// <summary>Why the cluster cannot manage a setting; null when it can.</summary>
+    public static string? WhyRefused(string name) =>
+        AgentSettings.Owned.Contains(name) || name is "hot_standby" or Revision ? "the agent manages it"
+        : FileLocations.Contains(name) ? "it locates the files of one host"
+        : name is "include" or "include_dir" or "include_if_exists" ? "it is a directive of postgresql.conf"
+        : null;
+
+    /// <summary>True if the first use takes the setting over from the nodes' files.</summary>
+    public static bool IsImported(string name, string value) =>
+        WhyRefused(name) is null && !HostSpecific.Contains(name) && !SettingSecrets.IsSecret(name, value);
+
+    /// <summary>The consequence of a value that weakens a guarantee; null for other values.</summary>
+    public static string? Risk(string name, string value) => (name, value) switch
+    {
+        ("fsync" or "full_page_writes", "off") => "a power failure can corrupt the database",
+        ("synchronous_commit", "off" or "local") => "a failover can lose acknowledged commits",
+        ("synchronous_commit", "remote_write") => "a power failure of two nodes can lose acknowledged commits",
+        ("wal_log_hints", "off") => "without data checksums, a former primary needs a base backup instead of pg_rewind",
+        ("archive_mode", "off") => "point-in-time recovery ends at this change",
+        ("recovery_min_apply_delay", not "0") => "a delayed standby cannot be promoted",
+        _ => null,
+    };
+}

@@ -1,0 +1,41 @@
+namespace PgCluster;
+
+/// <summary>A change to the PostgreSQL settings or the pg_hba.conf rules of a cluster.</summary>
+public sealed record SettingsRequest
+{
+    /// <summary>The new values by setting name. A null value resets the setting.</summary>
+    public IReadOnlyDictionary<string, string?>? Values { get; init; }
+
+    /// <summary>The nodes to which <see cref="Values"/> apply; null for the whole cluster.</summary>
+    public IReadOnlyList<string>? Nodes { get; init; }
+
+    /// <summary>
+    /// The settings whose value was given as a number. They are refused for memory settings, because PowerShell turns 64MB into a number
+    /// of bytes, which PostgreSQL would read as kilobytes or pages.
+    /// </summary>
+    public IReadOnlyList<string>? Numbers { get; init; }
+
+    /// <summary>The text of a settings file, which replaces all managed settings.</summary>
+    public string? FileText { get; init; }
+
+    /// <summary>The pg_hba.conf rules to add.</summary>
+    public IReadOnlyList<string>? AddRules { get; init; }
+
+    /// <summary>The position of the first added rule, starting at 1; null to choose it automatically.</summary>
+    public int? Position { get; init; }
+
+    /// <summary>The pg_hba.conf rules to remove.</summary>
+    public IReadOnlyList<string>? RemoveRules { get; init; }
+
+    /// <summary>The rules that replace all managed pg_hba.conf rules.</summary>
+    public IReadOnlyList<string>? Rules { get; init; }
+
+    /// <summary>True to leave settings that require a restart pending.</summary>
+    public bool NoRestart { get; init; }
+
+    /// <summary>The reason to record in the history.</summary>
+    public string Why { get; init; } = "";
+
+    /// <summary>The requesting user, as user@host.</summary>
+    public string Actor { get; init; } = "";
+}

@@ -1,0 +1,83 @@
+using Npgsql;
+using PgCluster.Tests.Integration.Failover;
+using static PgCluster.Tests.Integration.Settings.SettingsLab;
+
+namespace PgCluster.Tests.Integration.Settings;
+
+[Collection<SettingsCluster>]
+public sealed class AccessTests(SettingsLab lab)
+{
+    private const string Rejection = "host postgres app all reject";
+
+    [Fact]
+    public async Task A_rule_applies_on_every_node_and_the_plan_names_the_sessions_that_it_would_refuse()
+    {
+        await lab.WaitUntilSoundAsync();
+        await using (var session = await lab.ConnectAsync("pg02", "app", "postgres"))
+        {
+            Assert.Contains(
+                "on pg02, the new rules refuse app on postgres from 127.0.0.1", await lab.RefusalAsync(new() { AddRules = [Rejection] }),
+                StringComparison.Ordinal);
+        }
+
+        await Fixtures.Poll.UntilAsync(
+            "the session has ended",
+            async () => await lab.AskAsync("pg02", "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") == "0");
+        await lab.ApplyAsync(new() { AddRules = [Rejection] });
+
+        foreach (var node in lab.Names)
+        {
+            var error = await Assert.ThrowsAsync<PostgresException>(() => lab.ConnectAsync(node, "app", "postgres"));
+            Assert.Equal(PostgresErrorCodes.InvalidAuthorizationSpecification, error.SqlState);
+        }
+
+        Assert.Equal(1, (await lab.Cluster.GetAccessAsync(ClusterLab.Token)).Single(rule => rule.Rule == Rejection).Position);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task No_rule_locks_the_nodes_or_the_poolers_out()
+    {
+        await lab.WaitUntilSoundAsync();
+        var rules = (await lab.Cluster.GetAccessAsync(ClusterLab.Token)).Select(rule => rule.Rule).ToArray();
+        await using var writers = await lab.StartWritersAsync(4);
+
+        await lab.ApplyAsync(new() { Rules = ["host all all all reject", "host replication all all reject"] });
+        await lab.ApplyAsync(Set(("max_files_per_process", "1001")));
+
+        var gap = await writers.StopAsync(ClusterLab.Token);
+        Assert.Equal((0L, 0L), (gap.LostCommits, gap.ClientErrors));
+        await lab.WaitUntilSoundAsync();
+        await lab.ApplyAsync(new() { Rules = rules });
+        Assert.Equal(rules, (await lab.Cluster.GetAccessAsync(ClusterLab.Token)).Select(rule => rule.Rule));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_broken_edit_blocks_other_changes_until_the_rules_replace_it()
+    {
+        await lab.WaitUntilSoundAsync();
+        await lab.ApplyAsync(new() { AddRules = ["host app app 10.1.0.0/16 md5"] });
+        await File.AppendAllTextAsync(lab.FileOf("pg02", "pg_hba.conf"), "hots all all all md5\n", ClusterLab.Token);
+
+        Assert.Contains("pg02: ", await lab.RefusalAsync(Set(("work_mem", "7MB"))), StringComparison.Ordinal);
+        await lab.ApplyAsync(new() { RemoveRules = ["host app app 10.1.0.0/16 md5"] });
+
+        Assert.Empty(await lab.Cluster.CompareSettingsAsync(null, ClusterLab.Token));
+        var copy = await File.ReadAllTextAsync(lab.FileOf("pg02", "pg_hba.conf.before-pgcluster"), ClusterLab.Token);
+        Assert.Contains("hots", copy, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [Trait("Run", "all")]
+    [InlineData("host all all 10.0.0.300/32 md5", "not a valid IP address")]
+    [InlineData("host all all 10.0.0.0/24 ldap", "is invalid: authentication method")]
+    [InlineData("host all all 10.0.0.0/24 md5 colour=red", "unrecognized authentication option")]
+    [InlineData("host all all 127.0.0.0/8 ident", "which is a node or pooler")]
+    public async Task A_bad_rule_is_refused(string rule, string cause)
+    {
+        await lab.WaitUntilSoundAsync();
+
+        Assert.Contains(cause, await lab.RefusalAsync(new() { AddRules = [rule], Position = 1 }), StringComparison.Ordinal);
+    }
+}

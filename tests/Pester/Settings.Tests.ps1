@@ -1,0 +1,73 @@
+# The cmdlets and commands for settings and pg_hba.conf, on a playground of their own.
+
+BeforeAll {
+    . (Join-Path $PSScriptRoot 'Common.ps1')
+    $path = Get-PackedModule
+    Import-Module $path
+    $name = "pester$PID"
+    $playground = New-PgPlayground $name
+    $null = $playground | Connect-PgCluster
+    $program = ($playground.Processes | Where-Object Name -EQ agent-pg01 | ForEach-Object { Get-Process -Id $_.Pid }).Path
+    Wait-Until { Test-PgFailover } 'the cluster to be ready' -BudgetSec 60
+}
+
+AfterAll {
+    if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
+}
+
+Describe 'Settings' -Tag Cluster {
+    It 'are shown per node with -WhatIf, which changes nothing' {
+        $plan = Set-PgClusterSetting @{ max_connections = 400; work_mem = '64 mb'; jit = $false } -WhatIf -WarningVariable warnings 3>$null
+        $rows = $plan | Where-Object Node -EQ (Get-PgCluster).Primary
+        $rows | ForEach-Object { "$($_.Order) $($_.Name) $($_.OldValue) $($_.NewValue) $($_.Action)" } |
+            Should -Be '3 jit on off Reload', '3 max_connections 200 400 Restart', '3 work_mem 4MB 64MB Reload'
+        "$warnings" | Should -Match 'imports \d+ values'
+        (Get-PgClusterSetting max_connections).Source | Should -Be File
+    }
+
+    It 'refuse a size without quotes, which PowerShell has turned into bytes' {
+        "$(Get-ErrorOf { Set-PgClusterSetting @{ work_mem = 64MB } })" | Should -Match "write the size in quotes"
+    }
+
+    It 'that weaken a guarantee need a confirmation' {
+        $text = Invoke-Fresh "Import-Module '$path'; try { Set-PgClusterSetting @{ fsync = 'off' } -ConfigFile '$($playground.ConfigFile)' 3>`$null } catch { `"refused: `$_`" }"
+        $text | Should -Match '^refused: .*(NonInteractive|not interactive)'
+        (Get-PgClusterSetting fsync).Value | Should -Be on
+    }
+
+    It 'stay pending with -NoRestart, until the nodes are restarted' {
+        (Set-PgClusterSetting @{ shared_buffers = '40MB' } -NoRestart 3>$null).Outcome | Should -Be Succeeded
+        (Get-PgClusterSetting shared_buffers).PendingValue | Should -Be '40MB'
+        (Compare-PgClusterSetting).Cause | Should -Be (@('a restart is pending') * 3)
+        $null = Restart-PgClusterNode -PendingRestart -Confirm:$false
+        Compare-PgClusterSetting | Should -BeNullOrEmpty
+        (Test-PgCluster -Detailed | Where-Object Name -EQ ClusterSettings).Status | Should -Be Passed
+    }
+
+    It 'are exported, edited on Windows, compared and applied' {
+        $file = Export-PgClusterSetting "$TestDrive/shop.conf"
+        Compare-PgClusterSetting $file | Should -BeNullOrEmpty
+        $lines = @('Work_Mem = 16 mb') + (Get-Content $file) + 'host app app 10.1.2.3 scram-sha-256'
+        Set-Content $file ($lines -join "`r`n") -Encoding unicode
+        (Compare-PgClusterSetting $file).Name | Should -Be work_mem, pg_hba
+        (Import-PgClusterSetting $file).Outcome | Should -Be Succeeded
+        Compare-PgClusterSetting $file | Should -BeNullOrEmpty
+        (Get-PgClusterSetting work_mem).Value | Should -Be '16MB'
+    }
+
+    It 'have rules that can be piped to their removal' {
+        (Get-PgClusterAccess | Where-Object Address -EQ 10.1.2.3/32 | Remove-PgClusterAccess).Outcome | Should -Be Succeeded
+        (Get-PgClusterAccess).Address | Should -Not -Contain 10.1.2.3/32
+    }
+
+    It 'are the same on the command line' {
+        $PSNativeCommandUseErrorActionPreference = $false
+        $cluster = '--config-file', $playground.ConfigFile
+        (& $program settings set 'work_mem=20 MB' --node pg02 --dry-run --json @cluster | ConvertFrom-Json).changes.new_value | Should -Be '20MB'
+        (& $program settings reset work_mem --json @cluster 2>$null | ConvertFrom-Json).outcome | Should -Be Succeeded
+        (& $program settings get 'work_m*' --json @cluster | ConvertFrom-Json).value | Should -Be '4MB'
+        & $program settings compare "$TestDrive/shop.conf" @cluster | Out-String | Should -Match 'work_mem\s+16MB'
+        $LASTEXITCODE | Should -Be 1
+        & $program access @cluster | Out-String | Should -Match 'generated\s+host\s+replication'
+    }
+}
