@@ -27,7 +27,7 @@ internal sealed class NodeActions(
             && situation.PublishedNode == node.Self.Name && node.Lease.IsHeld)
         {
             failover.OnPrimaryServes(server);
-            await leader.RecordProgressAsync(server, state.Synchronous, cancellationToken);
+            await leader.RecordProgressAsync(server, state.Synchronous, situation.OperationRuns, cancellationToken);
             await _redirects.ReconcileAsync(state, cancellationToken);
             await _slots.ReconcileAsync(server, null, cancellationToken);
         }

@@ -116,8 +116,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         }
 
         var policy = SynchronousPolicyRecord.Parse(view.Primary.Name, view.Primary.Node.Timeline, primary.SynchronousStandbyNames);
-        var satisfied = policy.Count == 0 || (policy.Count == 1 && (policy.Standbys.Contains(target) || policy.Standbys.Contains("*")));
-        return satisfied
+        return IsSatisfiedBy(policy, target)
             ? [
                 .. view.Nodes.Where(
                     n => n.Name != target && n.Node is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null })
@@ -125,6 +124,9 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             ]
             : [];
     }
+
+    private static bool IsSatisfiedBy(SynchronousPolicyRecord policy, string standby) =>
+        policy.Count == 0 || (policy.Count == 1 && (policy.Standbys.Contains(standby) || policy.Standbys.Contains("*")));
 
     /// <summary>
     /// Waits for the leader's agent to act on the recorded operation. If its server has started serving clients again, the agent keeps it
@@ -283,6 +285,12 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     private async Task<string> CascadeAsync(string[] nodes, CancellationToken cancellationToken)
     {
+        // The leader records a list before it enforces it, and may have changed it since the plan.
+        if (await Store.GetSynchronousAsync(cancellationToken) is { } policy && !IsSatisfiedBy(policy, Target.Name))
+        {
+            return "skipped: commits wait for these standbys";
+        }
+
         // This is only an optimization. A standby that cannot cascade quickly is repointed after the promotion, like any other.
         using var limit = new TimeLimit(Options.FollowTimeout / 6, Time, cancellationToken);
         try

@@ -101,6 +101,17 @@ public sealed class FailoverRunTests : IDisposable
     public void Dispose() => _lockLost.Dispose();
 
     [Fact]
+    public async Task The_standbys_stay_with_the_primary_if_its_recorded_list_needs_them()
+    {
+        Put(StoreKeys.Synchronous, SynchronousPolicyRecord.Parse("pg01", 1, "ANY 2 (pg02, pg03)").ToJson());
+
+        var report = await RunAsync(new FailoverRequest());
+
+        Assert.StartsWith("skipped", report.Steps.Single(step => step.Name == "cascade").Detail, StringComparison.Ordinal);
+        Assert.Equal(OperationOutcome.Succeeded, report.Outcome);
+    }
+
+    [Fact]
     public async Task A_pooler_that_is_late_is_resumed_when_it_leads_to_the_new_primary_and_keeps_no_other_waiting()
     {
         var events = new List<string>();

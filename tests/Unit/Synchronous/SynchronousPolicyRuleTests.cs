@@ -136,6 +136,18 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Fact]
+    public void A_standby_is_not_added_during_a_planned_failover_if_commits_would_wait_for_it()
+    {
+        var policy = SynchronousList.Parse("ANY 1 (pg03)").Of("pg01", 1);
+        var situation = Situation("availability 1 any", "pg02+ pg03+", "ANY 1 (pg03)", policy);
+        var union = SynchronousPolicyRule.Next(situation).Record;
+        Assert.Equal(2, union!.Count);
+
+        Assert.True(SynchronousPolicyRule.Next(situation with { IsFailingOver = true }).IsNothing);
+        Assert.Null(SynchronousPolicyRule.Next(situation with { IsFailingOver = true, Recorded = union }).Enforce);
+    }
+
+    [Fact]
     public void A_list_that_an_agent_before_may_have_left_half_written_is_written_over_before_it_leaves_the_record()
     {
         var policy = SynchronousList.Parse("FIRST 1 (pg02)")

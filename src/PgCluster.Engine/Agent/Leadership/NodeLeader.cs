@@ -36,7 +36,7 @@ internal sealed class NodeLeader(
 
         // Record the policy in the same transaction. If the leader died before its first update, no standby could be elected.
         var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary
-            ? synchronous.Look(status, ballot.State.Synchronous).Record
+            ? synchronous.Look(status, ballot.State.Synchronous, isFailingOver: false).Record
             : null;
         return await node.Lease.TakeAsync(
             ballot.State[StoreKeys.Leader], LastLeader.Resumed(node.Self.Name, status.Timeline, status.Lsn, ballot.LastLeader),
@@ -121,11 +121,12 @@ internal sealed class NodeLeader(
     /// acknowledged.
     /// </summary>
     /// <param name="recorded">The recorded policies, as this round has read them.</param>
-    public async Task RecordProgressAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
+    public async Task RecordProgressAsync(
+        PostgresStatus status, SynchronousPolicyRecord? recorded, bool isFailingOver, CancellationToken cancellationToken)
     {
         LastServing = (status, recorded);
         node.Records.NoteServing();
-        var step = synchronous.Look(status, recorded);
+        var step = synchronous.Look(status, recorded, isFailingOver);
         StoreOperation[] operations =
         [
             .. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(),

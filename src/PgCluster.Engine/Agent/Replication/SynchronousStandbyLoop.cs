@@ -38,7 +38,8 @@ internal sealed partial class SynchronousStandbyLoop(
     /// <summary>Decides this round's step. Write the step's record to etcd before calling <see cref="EnforceAsync"/>.</summary>
     /// <param name="server">The leader's server.</param>
     /// <param name="recorded">The recorded policy.</param>
-    public SynchronousStep Look(PostgresStatus server, SynchronousPolicyRecord? recorded)
+    /// <param name="isFailingOver">See <see cref="SynchronousSituation.IsFailingOver"/>.</param>
+    public SynchronousStep Look(PostgresStatus server, SynchronousPolicyRecord? recorded, bool isFailingOver)
     {
         if (!_writing.IsCompleted)
         {
@@ -68,6 +69,7 @@ internal sealed partial class SynchronousStandbyLoop(
             _standbys.Look(server))
         {
             Places = _config.Roles.Voters - 1,
+            IsFailingOver = isFailingOver,
         });
     }
 

@@ -102,9 +102,12 @@ internal static class SynchronousPolicyRule
         }
 
         var wanted = Choose(situation.Config, situation.PrimaryDomain, situation.Others, present, situation.Places);
-        if (!wanted.IsSameAs(present) && !IsSettling(situation, present, enforced))
+        var next = Towards(present, wanted, situation.Others);
+
+        // A planned failover repoints the other standbys to its target, so commits would block under a union that needs them.
+        var wouldBlock = situation.IsFailingOver && !next.IsSameAs(wanted) && next.Count > present.Count;
+        if (!wanted.IsSameAs(present) && !wouldBlock && !IsSettling(situation, present, enforced))
         {
-            var next = Towards(present, wanted, situation.Others);
             var nextRecord = next.Of(primary, timeline);
             return nextRecord.IsSameAs(recorded)
                 ? new SynchronousStep(null, next, Explain(situation, present, next))
@@ -215,6 +218,9 @@ internal sealed record SynchronousSituation(
 {
     /// <summary>The requested number of standbys with role Voter.</summary>
     public int Places { get; init; } = int.MaxValue;
+
+    /// <summary>True while a planned failover from this leader is in progress.</summary>
+    public bool IsFailingOver { get; init; }
 }
 
 /// <summary>The leader's view of another node as a possible synchronous standby.</summary>
