@@ -12,10 +12,10 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
 {
     // A standby that reconnects receives the current segment again from its start, and synchronous commits wait for that. With an archive,
     // the shutdown switches the segment anyway.
-    private const string SwitchWal = """
-        SELECT CASE WHEN pg_is_in_recovery() OR current_setting('archive_mode') <> 'off'
-            OR NOT has_function_privilege('pg_switch_wal()', 'EXECUTE') THEN NULL
-          WHEN (pg_walfile_name_offset(pg_current_wal_lsn())).file_offset > 2 * 1024 * 1024 THEN pg_switch_wal()::text END
+    private const string ShouldSwitchWal = """
+        SELECT CASE WHEN pg_is_in_recovery() OR current_setting('archive_mode') <> 'off' THEN false
+          ELSE has_function_privilege('pg_switch_wal()', 'EXECUTE')
+            AND (pg_walfile_name_offset(pg_current_wal_lsn())).file_offset > 2 * 1024 * 1024 END
         """;
 
     public Task<long?> PrewarmAsync(UpstreamAddress source, CancellationToken cancellationToken) =>
@@ -24,7 +24,12 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
     public async Task CheckpointAsync(CancellationToken cancellationToken)
     {
         await db.RunAsync("CHECKPOINT", cancellationToken, Timeout.InfiniteTimeSpan);
-        await db.RunAsync(SwitchWal, cancellationToken, Timeout.InfiniteTimeSpan);
+
+        // PostgreSQL checks the privilege on a function even in a branch that is not taken, so this needs two statements.
+        if (await db.RunAsync(ShouldSwitchWal, cancellationToken, Timeout.InfiniteTimeSpan) == "True")
+        {
+            await db.RunAsync("SELECT pg_switch_wal()::text", cancellationToken, Timeout.InfiniteTimeSpan);
+        }
     }
 
     public async Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken)
