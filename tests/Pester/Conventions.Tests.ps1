@@ -27,6 +27,11 @@ Describe 'Every cmdlet' {
         $callable.Count | Should -BeGreaterThan 15
         foreach ($cmdlet in $callable) {
             (Get-ErrorOf { & $cmdlet -ErrorAction Continue }).FullyQualifiedErrorId | Should -Match '^NotConnected,'
+            if ($cmdlet.Verb -eq 'Compare') {
+                { & $cmdlet -ErrorAction Ignore } | Should -Throw -Because "no output of $cmdlet means that nothing differs"
+                continue
+            }
+
             if ($cmdlet.Verb -notin 'Get', 'Test', 'Export' -and $cmdlet.Parameters.ContainsKey('WhatIf')) {
                 { & $cmdlet -ErrorAction Ignore } | Should -Throw -Because "$cmdlet changes something"
                 continue
