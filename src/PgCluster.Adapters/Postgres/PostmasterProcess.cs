@@ -214,6 +214,7 @@ internal sealed class PostmasterProcess(
         if (File.Exists(server.InData(ServerInstance.StandbySignal)))
         {
             settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets);
+            server.CompleteSwitchSegments("cannot be started");
         }
 
         server.RememberConfigFile();

@@ -81,6 +81,19 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal void RememberConfigFile() => new ConfigFileLocator(Options.DataDirectory).Remember(Owner);
 
+    /// <param name="consequence">The beginning of the error message.</param>
+    internal void CompleteSwitchSegments(string consequence)
+    {
+        try
+        {
+            SwitchSegments.Complete(Options.DataDirectory, Owner);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw Unavailable($"{consequence}: could not complete the first WAL segment of its timeline", e);
+        }
+    }
+
     internal RejoinTools Tools() => new(Options.NodeName, Options.DataDirectory, FindBinDirectory(), Owner, Time);
 
     internal StartTrial Trial() => new(Options, FindBinDirectory(), FindConfigFile(), Owner, Time);

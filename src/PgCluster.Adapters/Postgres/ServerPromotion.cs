@@ -27,6 +27,7 @@ internal sealed class ServerPromotion(
                 var wasStandby = await PostgresConnection.ScalarAsync(connection, IsStandby, cancellationToken) == "True";
                 if (wasStandby)
                 {
+                    server.CompleteSwitchSegments("cannot be promoted");
                     await archive.InheritUnarchivedWalAsync(postmaster, connection, cancellationToken);
                     await SkipTimelinesAsync(postmaster, leastTimeline, cancellationToken);
 

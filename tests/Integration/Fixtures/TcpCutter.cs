@@ -21,6 +21,7 @@ public sealed class TcpCutter : IAsyncDisposable
     private volatile bool _holdingResponses;
     private long _heldSince;
     private long _responseBytes;
+    private long _responseLimit = long.MaxValue;
 
     /// <summary>Forwards to the host and port of <paramref name="target"/>.</summary>
     public TcpCutter(Uri target)
@@ -59,6 +60,9 @@ public sealed class TcpCutter : IAsyncDisposable
 
     /// <summary>Throws away what the server sends from now on.</summary>
     public void LoseResponses() => _holdingResponses = true;
+
+    /// <summary>Discards what the server sends after it has sent about that many more bytes.</summary>
+    public void LoseResponsesAfter(long bytes) => Interlocked.Exchange(ref _responseLimit, ResponseBytes + bytes);
 
     /// <summary>Sends on what was kept within that time of <see cref="HoldRequests"/>; what came later stays here for good.</summary>
     public async Task SendHeldAsync(TimeSpan within)
@@ -164,8 +168,7 @@ public sealed class TcpCutter : IAsyncDisposable
 
                 if (!isRequest)
                 {
-                    Interlocked.Add(ref _responseBytes, count);
-                    if (_holdingResponses)
+                    if (Interlocked.Add(ref _responseBytes, count) > Interlocked.Read(ref _responseLimit) || _holdingResponses)
                     {
                         continue;
                     }
