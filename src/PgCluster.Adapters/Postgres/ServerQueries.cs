@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Npgsql;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -18,6 +19,18 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
             AND (pg_walfile_name_offset(pg_current_wal_lsn())).file_offset > 2 * 1024 * 1024 END
         """;
 
+    // pg_basebackup opens its second connection after the backup has begun, under the same name.
+    private const string BackupWalSenders = """
+        SELECT string_agg(w.pid::text, ' ') FROM pg_stat_replication w
+        WHERE w.state <> 'backup' AND (w.application_name = 'pg_basebackup' OR EXISTS (
+          SELECT FROM pg_stat_replication b
+          WHERE b.state = 'backup' AND b.application_name = w.application_name AND b.usesysid = w.usesysid
+            AND b.client_addr IS NOT DISTINCT FROM w.client_addr AND b.backend_start < w.backend_start))
+        """;
+
+    private static readonly TimeSpan BetweenSignals = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan AbortTimeout = TimeSpan.FromMilliseconds(500);
+
     public Task<long?> PrewarmAsync(UpstreamAddress source, CancellationToken cancellationToken) =>
         new BufferPrewarm(server, db, source).RunAsync(cancellationToken);
 
@@ -29,6 +42,19 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
         if (await db.RunAsync(ShouldSwitchWal, cancellationToken, Timeout.InfiniteTimeSpan) == "True")
         {
             await db.RunAsync("SELECT pg_switch_wal()::text", cancellationToken, Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    public async Task AbortBaseBackupsAsync(CancellationToken cancellationToken)
+    {
+        var senders = ((await db.AskIfRunningAsync(BackupWalSenders, cancellationToken))?.Split(' ') ?? [])
+            .Select(pid => ProcessIdentity.Find(int.Parse(pid, CultureInfo.InvariantCulture))).OfType<ProcessIdentity>().ToList();
+
+        // If the client does not read, the first signal leaves the sender blocked in writing its error message.
+        var began = server.Time.GetTimestamp();
+        while (senders.Count(sender => sender.Signal(UnixSignal.Terminate)) > 0 && server.Time.GetElapsedTime(began) < AbortTimeout)
+        {
+            await Task.Delay(BetweenSignals, server.Time, cancellationToken);
         }
     }
 

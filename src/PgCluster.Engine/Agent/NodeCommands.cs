@@ -70,6 +70,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
+        await AbortBaseBackupsAsync(status, cancellationToken);
         var shutdown = await _node.Server.Process.StopAsync(mode, cancellationToken);
         await _node.MarkDeposedAsync();
 
@@ -207,6 +208,11 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         return await _node.Server.Setup.DiscardNewAsync(operation.Id, cancellationToken);
     }
 
+    private Task AbortBaseBackupsAsync(PostgresStatus status, CancellationToken cancellationToken) =>
+        status.Standbys.Any(s => s.State == "backup" || _node.Config.Nodes.All(n => n.Name != s.Name))
+            ? _node.Server.Queries.AbortBaseBackupsAsync(cancellationToken)
+            : Task.CompletedTask;
+
     /// <summary>Throws unless the cluster is new, that is, etcd has no record of it or of a leader.</summary>
     private async Task RefuseIfKnownAsync(CancellationToken cancellationToken)
     {
@@ -304,6 +310,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
         // Do not use the caller's token from here on: once the server is told to stop, it must be started again.
         await _node.Jobs.CancelAsync("an operator requested a restart");
+        await AbortBaseBackupsAsync(status, CancellationToken.None);
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
         await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);

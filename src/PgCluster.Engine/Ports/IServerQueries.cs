@@ -31,6 +31,12 @@ internal interface IServerQueries
     /// <summary>All client sessions except those of the agent and the monitors, oldest first.</summary>
     Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
 
+    /// <summary>
+    /// Terminates the WAL senders that stream WAL for a base backup. A shutdown aborts the backup anyway, but would first wait for them.
+    /// Does nothing if the server does not respond.
+    /// </summary>
+    Task AbortBaseBackupsAsync(CancellationToken cancellationToken);
+
     /// <summary>Terminates these sessions (pg_terminate_backend), and returns how many existed.</summary>
     Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken);
 }

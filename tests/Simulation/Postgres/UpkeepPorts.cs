@@ -62,6 +62,8 @@ internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplic
 
     public Task WatchInheritedWalAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
+    public Task AbortBaseBackupsAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
     public Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 

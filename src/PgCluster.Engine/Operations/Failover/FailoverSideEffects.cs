@@ -23,6 +23,13 @@ internal static class FailoverSideEffects
             yield return unlogged;
         }
 
+        if (primary.Postgres?.Standbys.Where(s => s.State == "backup").Select(s => s.Name).ToList() is { Count: > 0 } backups)
+        {
+            yield return new("BaseBackups", CheckStatus.Warning,
+                $"the failover aborts the base backups that are running on {primary.Name}: {Listed(backups)}",
+                "wait until they have finished, or start them again after the failover");
+        }
+
         if (view.Nodes.FirstOrDefault(n => n.Name == target) is { } next && Collations(next) is { } check)
         {
             yield return request.Force ? check with { Status = CheckStatus.Warning } : check;
