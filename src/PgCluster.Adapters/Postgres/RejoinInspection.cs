@@ -29,6 +29,11 @@ internal sealed class RejoinInspection(
                 node = node with { CopyObstacle = await obstacles.FindConfigurationObstacleAsync(cancellationToken) };
             }
 
+            if (node.HasData && node.SystemIdentifier == from.SystemIdentifier && node.History.ForkFrom(from.History)?.Lsn < from.OldestWal)
+            {
+                node = node with { HasRestoreCommand = await HasRestoreCommandAsync(cancellationToken) };
+            }
+
             return new RejoinSituation(
                 node.NextWal < from.OldestWal ? node with { NextWal = await FindNextWalAsync(node, cancellationToken) } : node, from);
         });
@@ -72,12 +77,15 @@ internal sealed class RejoinInspection(
         return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
     }
 
+    private Task<bool> HasRestoreCommandAsync(CancellationToken cancellationToken) =>
+        server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken);
+
     /// <summary>
     /// What takes a while to find out, and is asked for only where it decides: a server that runs may have more on disk than it has
     /// replayed, and an archive what its upstream has not.
     /// </summary>
     private async Task<Lsn?> FindNextWalAsync(RejoinNode node, CancellationToken cancellationToken) =>
-        await server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken) ? null
+        await HasRestoreCommandAsync(cancellationToken) ? null
             : !node.Running ? node.NextWal
             : LocalWal.Read(server.Options.DataDirectory, await ControlData.ReadAsync(
                 server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).End;

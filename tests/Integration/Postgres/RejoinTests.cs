@@ -21,6 +21,38 @@ public sealed class RejoinTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
+    [Trait("Run", "all")]
+    public async Task A_diverged_node_is_reinitialized_when_the_primary_has_recycled_the_WAL_at_the_fork()
+    {
+        await _lab.StartAsync("wal_keep_size = 0", "pg01", "pg02");
+        await _lab.DivergeAsync();
+        await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
+        for (var i = 0; i < 3; i++)
+        {
+            await _lab.QueryAsync("pg02", "INSERT INTO t VALUES (0); SELECT pg_switch_wal()");
+            await _lab.QueryAsync("pg02", "CHECKPOINT");
+        }
+
+        var situation = await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token);
+        var plan = RejoinRule.Decide(situation, All);
+        Assert.True(plan.Fork < situation.Upstream.OldestWal);
+        Assert.Equal(RejoinMethod.Clone, plan.Method);
+        Assert.Equal(RejoinMethod.Impossible, RejoinRule.Decide(situation, All with { AllowClone = false }).Method);
+
+        var conf = Path.Combine(_lab.Options("pg01").DataDirectory, "postgresql.conf");
+        var own = await File.ReadAllTextAsync(conf, Token);
+        await File.WriteAllTextAsync(conf, own + "restore_command = 'cp /archive/%f %p'\n", Token);
+        var withArchive = await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token);
+        Assert.Equal(RejoinMethod.Rewind, RejoinRule.Decide(withArchive, All).Method);
+        await File.WriteAllTextAsync(conf, own, Token);
+
+        var keeping = _lab.Reopen("pg01", options => options with { KeepWalLimit = 1 << 30 });
+        var cloned = await keeping.StandbySource.CloneAsync(_lab.Address("pg02"), plan.KeepCopy, null, Token);
+        Assert.NotEmpty(Directory.GetFiles(cloned.KeptDirectory!));
+        await _lab.CatchesUpAsync("pg01", "pg02", Content);
+    }
+
+    [Fact]
     public async Task A_crashed_primary_with_WAL_of_its_own_is_rewound_streams_again_and_keeps_its_configuration()
     {
         await _lab.StartAsync("", "pg01", "pg02");

@@ -23,6 +23,9 @@ public sealed class RejoinRuleTests
         CanBeRewound = true,
     };
 
+    private static readonly RejoinNode ForkedLongAgo =
+        Node with { History = On(1), WalEnd = Lsn.Parse("0/300"), HasRestoreCommand = false };
+
     private static readonly RejoinOptions All = new();
 
     public static IEnumerable<ITheoryDataRow> Cases { get; } = new TheoryData<string, RejoinNode, RejoinOptions, RejoinMethod, long?>
@@ -106,6 +109,14 @@ public sealed class RejoinRuleTests
         {
             "its next WAL is gone, but it has more than the upstream",
             Node with { WalEnd = Lsn.Parse("0/600"), NextWal = Lsn.Parse("0/480") }, All, RejoinMethod.Rewind, 0x100
+        },
+        { "the WAL at the fork is gone", ForkedLongAgo, All, RejoinMethod.Clone, 0x100 },
+        { "the WAL at the fork is gone, no clone", ForkedLongAgo, All with { AllowClone = false }, RejoinMethod.Impossible, 0x100 },
+        { "the WAL at the fork is in an archive", ForkedLongAgo with { HasRestoreCommand = true }, All, RejoinMethod.Rewind, 0x100 },
+        {
+            "the WAL at the fork is the oldest there",
+            ForkedLongAgo with { History = On(5, "1\t0/200\tx\n2\t0/490\tx\n"), WalEnd = Lsn.Parse("0/4A0") }, All, RejoinMethod.Rewind,
+            0x10
         },
         { "half rewound, would fit", Node with { HalfRewound = true }, All, RejoinMethod.Rewind, null },
         { "half rewound, no rewind", Node with { HalfRewound = true }, All with { AllowRewind = false }, RejoinMethod.Clone, null },

@@ -47,6 +47,11 @@ internal sealed record RejoinNode
     /// </summary>
     public Lsn? NextWal { get; init; }
 
+    /// <summary>
+    /// Whether it has a restore_command. Null unless the upstream has removed the WAL at the fork, or when an earlier agent answers.
+    /// </summary>
+    public bool? HasRestoreCommand { get; init; }
+
     /// <summary>wal_log_hints or data checksums are on, one of which pg_rewind needs.</summary>
     public bool CanBeRewound { get; init; }
 
