@@ -6,6 +6,12 @@ public sealed record InitializeRequest
     /// <summary>True to create a new cluster; false to adopt a primary and its streaming standbys.</summary>
     public bool New { get; init; }
 
+    /// <summary>
+    /// True to adopt the servers in place of those that etcd has on record, because a restore or pg_upgrade has given them a new system
+    /// identifier. It cannot be combined with <see cref="New"/>.
+    /// </summary>
+    public bool Replace { get; init; }
+
     /// <summary>The first primary of a new cluster; empty for the node with the highest weight.</summary>
     public string Primary { get; init; } = "";
 

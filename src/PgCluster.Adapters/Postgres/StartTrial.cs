@@ -91,6 +91,16 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
             return $"{binDirectory} (postgres.bin_directory) does not contain the postgres executable";
         }
 
+        // With -C, postgres exits before it compares its version with that of the data directory.
+        if (PostgresBinaries.ReadMajor(options.DataDirectory) is { } data && await ReadMajorAsync(cancellationToken) is { } program
+            && program != data)
+        {
+            return string.Create(
+                CultureInfo.InvariantCulture,
+                $"the data directory is of PostgreSQL {data}, but {binDirectory} contains version {program}; "
+                    + $"change postgres.bin_directory and restart the agent");
+        }
+
         var port = await ReadAsync("port", cancellationToken);
         var expected = options.Port.ToString(CultureInfo.InvariantCulture);
         return port.ExitCode != 0 ? ConfigurationCheck.Summarize(port.Error)
@@ -110,5 +120,14 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
         return ListenAddresses.Excludes(addresses, options.Host)
             ? $"listen_addresses is '{addresses}', so the server would not be reachable at {options.Host}"
             : null;
+    }
+
+    /// <summary>15 for "postgres (PostgreSQL) 15.14"; null for any other output.</summary>
+    private async Task<int?> ReadMajorAsync(CancellationToken cancellationToken)
+    {
+        var command = new ProgramCommand(Path.Combine(binDirectory, "postgres"), ["--version"]) { Account = owner, WorkingDirectory = "/" };
+        var version = (await ProgramRunner.RunAsync(command, NodeInspection.StepTimeout, time, cancellationToken)).Output;
+        var digits = string.Concat(version.Split("(PostgreSQL) ", 2)[^1].TakeWhile(char.IsAsciiDigit));
+        return int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var major) ? major : null;
     }
 }

@@ -9,6 +9,10 @@ internal static class InitializeCommand
     {
         var isNew =
             new Option<bool>("--new") { Description = "Create a new cluster: run initdb on one node and take base backups on the others." };
+        var replace = new Option<bool>("--replace")
+        {
+            Description = "Adopt servers that have a new system identifier, after a restore or pg_upgrade, in place of those on record.",
+        };
         var primary = new Option<string>("--primary")
         {
             Description = "With --new: the first primary. Default: the node with the highest weight.",
@@ -27,7 +31,7 @@ internal static class InitializeCommand
         var command = new Command(
             "initialize", "Adopts a running primary and its standbys without a restart, or creates a new cluster with --new.")
         {
-            isNew, primary, locale, encoding, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+            isNew, replace, primary, locale, encoding, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -35,6 +39,7 @@ internal static class InitializeCommand
             var request = new InitializeRequest
             {
                 New = parsed.GetValue(isNew),
+                Replace = parsed.GetValue(replace),
                 Primary = parsed.GetRequiredValue(primary),
                 Locale = parsed.GetRequiredValue(locale),
                 Encoding = parsed.GetRequiredValue(encoding),
@@ -44,8 +49,8 @@ internal static class InitializeCommand
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {
-                Question = request.New
-                    ? $"Create cluster {cluster.Name} with primary {operation.Plan.To}?"
+                Question = request.New ? $"Create cluster {cluster.Name} with primary {operation.Plan.To}?"
+                    : request.Replace ? $"Replace the system identifier of cluster {cluster.Name} with that of primary {operation.Plan.To}?"
                     : $"Adopt cluster {cluster.Name} with primary {operation.Plan.To}?",
             }.RunAsync(cancellationToken);
         });

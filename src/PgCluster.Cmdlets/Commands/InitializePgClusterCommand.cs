@@ -35,6 +35,12 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
     [Duration(InSeconds = true)]
     public double TimeoutSec { get; set; } = 600;
 
+    /// <summary>
+    /// Adopts servers that have a new system identifier, after a restore or <c>pg_upgrade</c>, in place of those on record in etcd.
+    /// </summary>
+    [Parameter(Mandatory = true, ParameterSetName = "Replace")]
+    public SwitchParameter Replace { get; set; }
+
     /// <summary>Returns every preflight check with its evidence and remedy, and changes nothing.</summary>
     [Parameter]
     public SwitchParameter Check { get; set; }
@@ -45,6 +51,7 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
         var request = new InitializeRequest
         {
             New = New,
+            Replace = Replace,
             Primary = Primary,
             Locale = Locale,
             Encoding = Encoding,
@@ -64,8 +71,8 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
             return;
         }
 
-        var change = New
-            ? $"Create cluster '{plan.Cluster}' with primary {plan.To}"
+        var change = New ? $"Create cluster '{plan.Cluster}' with primary {plan.To}"
+            : Replace ? $"Replace the system identifier of cluster '{plan.Cluster}' with that of primary {plan.To}"
             : $"Adopt cluster '{plan.Cluster}' with primary {plan.To}";
         await new OperationPrompt(pipeline, operation, change).RunAsync(cancellationToken);
     }

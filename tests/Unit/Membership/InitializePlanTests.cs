@@ -131,11 +131,7 @@ public sealed class InitializePlanTests
     public void A_node_without_a_server_gets_a_copy_afterwards()
     {
         var plan = Plans.Of(
-            Facts(Primary(), new NodeSurvey
-            {
-                Server = new PostgresStatus { State = NodeState.Unknown, Data = DataDirectoryState.Empty, SystemIdentifier = "7001" },
-                AgentVersion = "1"
-            }),
+            Facts(Primary() with { Links = [new SurveyedLink("pg02", "connection refused", "connection refused")] }, Empty()),
             new InitializeRequest());
 
         Assert.NotEmpty(plan.Steps);
@@ -172,6 +168,70 @@ public sealed class InitializePlanTests
         Assert.Empty(
             AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new() { ExternalSlots = ["pg01", "repmgr_slot_2"] } } }));
     }
+
+    [Fact]
+    public void A_new_system_identifier_is_adopted_only_on_request()
+    {
+        var facts = Replacing(Primary(), Standby());
+        var plan = Plans.Of(facts, new InitializeRequest { Replace = true });
+
+        Assert.Equal(["lock", "recheck", "identity", "lead", "stream"], plan.Steps.Select(s => s.Name));
+        Assert.Equal(("pg01", "replace"), (plan.To, plan.Kind));
+        Assert.All(plan.Checks, c => Assert.Equal((c.Name, CheckStatus.Passed), (c.Name, c.Status)));
+        Assert.Contains(
+            "-Replace", Plans.Of(facts, new InitializeRequest()).Checks.Single(c => c.Status == CheckStatus.Failed).Remedy,
+            StringComparison.Ordinal);
+        Assert.Equal(
+            Reason.InvalidArgument,
+            Assert.Throws<PgClusterException>(() => Plans.Of(facts, new InitializeRequest { New = true, Replace = true })).Reason);
+    }
+
+    public static IEnumerable<ITheoryDataRow> ObjectionsToReplacement => new TheoryData<string, CheckStatus, InitializeFacts>
+    {
+        { "StoreQuorum", CheckStatus.Failed, Facts(Primary(), Standby()) with { Store = new StoreHealth(false, 0, []) } },
+        { "NewIdentifier", CheckStatus.Failed, Facts(Primary(), Standby()) },
+        { "NewIdentifier", CheckStatus.Failed, Facts(Primary(), Standby()) with { Identity = Identity("7001") } },
+        { "NoLeader", CheckStatus.Failed, Replacing(Primary(), Empty()) with { Leader = new LeaderRecord("pg02", 3, "t") } },
+        { "AgentAnswers", CheckStatus.Failed, Replacing(Primary(), null) },
+        { "OnePrimary", CheckStatus.Failed, Replacing(Primary(), Primary()) },
+        { "OnePrimary", CheckStatus.Failed, Replacing(Standby(), Standby()) },
+        { "OnePrimary", CheckStatus.Failed, Replacing(Primary(), With(Primary(), s => s with { State = NodeState.Stopped })) },
+        { "OneSystem", CheckStatus.Failed, Replacing(Primary(), With(Standby(), s => s with { SystemIdentifier = "6001" })) },
+        { "OneSystem", CheckStatus.Failed, Replacing(Primary(), With(Empty(), s => s with { Data = DataDirectoryState.Other })) },
+        { "ServerCanStart", CheckStatus.Failed, Replacing(Primary() with { NextStart = new(["version 15"], [], null, null) }, Standby()) },
+        { "CopiesAllowed", CheckStatus.Warning, Replacing(Primary(), Empty()) with { Suspended = true } },
+    };
+
+    [Theory]
+    [MemberData(nameof(ObjectionsToReplacement))]
+    internal void An_objection_to_a_replacement_is_named_with_a_remedy(string name, CheckStatus status, InitializeFacts facts)
+    {
+        var plan = Plans.Of(facts, new InitializeRequest { Replace = true });
+
+        var check = Assert.Single(plan.Checks, c => c.Name == name);
+        Assert.Equal(status, check.Status);
+        Assert.NotEmpty(check.Remedy);
+        Assert.Equal(status == CheckStatus.Failed, plan.Steps.Count == 0);
+    }
+
+    [Fact]
+    public void An_agent_changes_the_identity_that_it_knows_only_for_a_replacement()
+    {
+        var (known, other) = (Identity("6001"), Identity("7001"));
+
+        Assert.Equal(other, ClusterIdentity.InForce(null, other));
+        Assert.Equal(known, ClusterIdentity.InForce(known, null));
+        Assert.Equal(known, ClusterIdentity.InForce(known, other));
+        Assert.Equal("7001", ClusterIdentity.InForce(known, other with { Replaces = "6001" })!.SystemIdentifier);
+    }
+
+    private static ClusterIdentity Identity(string system) => new(system, "demo", DateTimeOffset.UnixEpoch, "me");
+
+    private static InitializeFacts Replacing(NodeSurvey? first, NodeSurvey? second) =>
+        Facts(first, second) with { Identity = Identity("6001"), IdentityRevision = 3, LastLeader = new LastLeader("pg02", 3, "t") };
+
+    private static NodeSurvey Empty() =>
+        new() { Server = new PostgresStatus { State = NodeState.Unknown, Data = DataDirectoryState.Empty }, AgentVersion = "1" };
 
     private static NodeSurvey WithSlots(NodeSurvey survey, params string[] names) =>
         With(survey, s => s with { Slots = [.. names.Select(name => new ReplicationSlot(name, false, false, false))] });

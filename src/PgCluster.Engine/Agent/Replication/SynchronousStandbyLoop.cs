@@ -25,7 +25,7 @@ internal sealed partial class SynchronousStandbyLoop(
     private readonly IPostgresServer _server = server;
     private readonly Func<string, bool> _isVoter = isVoter;
     private readonly StandbyWatch _standbys = new(self, config, isHealthy, isSuspended, isVoter, isCutOff, time);
-    private (string Names, int Timeline) _seen;
+    private (string Names, int Timeline, string? System) _seen;
     private long _seenAt;
     private bool _isAlone;
     private Lsn? _aloneSince;
@@ -53,9 +53,10 @@ internal sealed partial class SynchronousStandbyLoop(
 
         // When a probe shows a new list, every backend has been signaled, but may still be acknowledging one last commit under the old
         // list.
-        if (_seen != (server.SynchronousStandbyNames, server.Timeline))
+        var shown = (server.SynchronousStandbyNames, server.Timeline, server.SystemIdentifier);
+        if (_seen != shown)
         {
-            (_seen, _seenAt, _isAlone, _aloneSince) = ((server.SynchronousStandbyNames, server.Timeline), time.GetTimestamp(), false, null);
+            (_seen, _seenAt, _isAlone, _aloneSince) = (shown, time.GetTimestamp(), false, null);
         }
         else if (_aloneSince is null)
         {

@@ -13,25 +13,44 @@ internal static class AdoptionChecks
 
     public static OperationPlan Assess(InitializeFacts facts)
     {
-        var servers = facts.Nodes.Where(n => n.Survey is not null).Select(n => (n.Name, n.Node, Survey: n.Survey!)).ToArray();
-        var primaries = servers.Where(n => n.Survey.Server is { Role: NodeRole.Primary, State: NodeState.Running }).ToArray();
-        var primary = primaries is [var only] ? only.Node : null;
+        var primaries = RunningPrimaries(facts);
+        var remedy = facts.Identity is { } identity && primaries.Any(n => identity.IsForeign(n.Survey!.Server.SystemIdentifier))
+            ? "the primary has another system identifier; after a restore or pg_upgrade, run Initialize-PgCluster -Replace"
+            : "there is nothing to do; run Test-PgCluster to check it";
+        return Assess(
+            facts, OperationKinds.Initialize,
+            [
+                .. InitializeChecks.Store(facts, remedy), .. InitializeChecks.Agents(facts),
+                .. OnePrimary([.. primaries.Select(p => p.Name)]), .. OneSystem(facts),
+            ]);
+    }
+
+    /// <summary>The plan with the checks that every adoption has, after the given ones.</summary>
+    public static OperationPlan Assess(InitializeFacts facts, string kind, IEnumerable<PreflightCheck> first)
+    {
+        var primary = RunningPrimaries(facts) is [var only] ? only.Node : null;
         PreflightCheck[] checks =
         [
-            .. InitializeChecks.Store(facts, "there is nothing to do; run Test-PgCluster to check it"), .. InitializeChecks.Agents(facts),
-            .. OnePrimary(primaries.Select(p => p.Name).ToArray()), .. OneSystem(servers.Select(n => (n.Name, n.Survey)).ToArray()),
-            .. Standbys(facts, primary), .. Names(facts, primary), .. Cascades(facts, primary), .. Waiting(facts, primary),
+            .. first, .. Standbys(facts, primary), .. Names(facts, primary), .. Cascades(facts, primary), .. Waiting(facts, primary),
             .. Successors(facts, primary), .. AdoptedSlots.Checks(facts, primary?.Name), .. Settings(facts), .. Access(facts),
             .. InitializeChecks.Services(facts), .. InitializeChecks.OtherManagers(facts),
         ];
         return new OperationPlan
         {
-            Kind = OperationKinds.Initialize, Cluster = facts.Config.Name, From = primary?.Name, To = primary?.Name,
+            Kind = kind, Cluster = facts.Config.Name, From = primary?.Name, To = primary?.Name,
             Revision = facts.Store.Revision, Checks = checks,
         };
     }
 
-    private static IEnumerable<PreflightCheck> OnePrimary(string[] primaries)
+    public static SurveyedNode[] RunningPrimaries(InitializeFacts facts) =>
+        [.. facts.Nodes.Where(n => n.Survey?.Server is { Role: NodeRole.Primary, State: NodeState.Running })];
+
+    /// <summary>The nodes whose data directory is not empty, by system identifier.</summary>
+    private static ILookup<string, string> Systems(InitializeFacts facts) =>
+        facts.Nodes.Where(n => n.Survey is { Server.Data: not DataDirectoryState.Empty })
+            .ToLookup(n => n.Survey!.Server.SystemIdentifier ?? "unknown", n => n.Name);
+
+    public static IEnumerable<PreflightCheck> OnePrimary(string[] primaries)
     {
         yield return primaries switch
         {
@@ -45,15 +64,16 @@ internal static class AdoptionChecks
         };
     }
 
-    private static IEnumerable<PreflightCheck> OneSystem((string Name, NodeSurvey Survey)[] nodes)
+    public static IEnumerable<PreflightCheck> OneSystem(
+        InitializeFacts facts, string remedy = "remove the nodes that belong to another cluster from the configuration")
     {
-        var systems = nodes.ToLookup(n => n.Survey.Server.SystemIdentifier ?? "unknown", n => n.Name);
+        var systems = Systems(facts);
         yield return systems.Count <= 1
             ? new("OneSystem", CheckStatus.Passed, $"every server has system identifier {systems.FirstOrDefault()?.Key}")
             : new(
                 "OneSystem", CheckStatus.Failed,
                 "the system identifiers differ: " + string.Join("; ", systems.Select(s => $"{string.Join(", ", s)}: {s.Key}")),
-                "remove the nodes that belong to another cluster from the configuration", Reason.ForeignServer);
+                remedy, Reason.ForeignServer);
     }
 
     private static IEnumerable<PreflightCheck> Standbys(InitializeFacts facts, NodeConfig? primary)
@@ -220,7 +240,9 @@ internal static class AdoptionChecks
 
     private static IEnumerable<PreflightCheck> Access(InitializeFacts facts)
     {
-        var refused = facts.Nodes.SelectMany(n => (n.Survey?.Links ?? []).SelectMany(l => new[]
+        // A node without data has no server to log in to.
+        var empty = facts.Nodes.Where(n => n.Survey is { Server.Data: DataDirectoryState.Empty }).Select(n => n.Name).ToHashSet();
+        var refused = facts.Nodes.SelectMany(n => (n.Survey?.Links ?? []).Where(l => !empty.Contains(l.Node)).SelectMany(l => new[]
         {
             l.Replication is null ? null : $"{n.Name} cannot replicate from {l.Node}: {l.Replication}",
             l.Superuser is null ? null : $"{n.Name} cannot log in to {l.Node} as {facts.Config.Postgres.User}: {l.Superuser}",

@@ -6,11 +6,13 @@ namespace PgCluster.Engine.Operations;
 /// <summary>What is asked whether a cluster is taken under management or made.</summary>
 internal static class InitializeChecks
 {
+    public static PreflightCheck Quorum(InitializeFacts facts) => facts.Store.HasQuorum
+        ? new("StoreQuorum", CheckStatus.Passed, "etcd has a quorum")
+        : new("StoreQuorum", CheckStatus.Failed, "etcd has no quorum", "restore the etcd quorum first", Reason.NoQuorum);
+
     public static IEnumerable<PreflightCheck> Store(InitializeFacts facts, string remedy)
     {
-        yield return facts.Store.HasQuorum
-            ? new("StoreQuorum", CheckStatus.Passed, "etcd has a quorum")
-            : new("StoreQuorum", CheckStatus.Failed, "etcd has no quorum", "restore the etcd quorum first", Reason.NoQuorum);
+        yield return Quorum(facts);
         yield return (facts.Identity, facts.Leader, facts.LastLeader) switch
         {
             (null, null, null) => new("NotInitialized", CheckStatus.Passed, "the cluster is not initialized yet"),

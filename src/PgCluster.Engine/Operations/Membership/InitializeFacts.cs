@@ -17,6 +17,9 @@ internal sealed record InitializeFacts
     /// <summary>Which database system the cluster is already; null when nobody has said so.</summary>
     public ClusterIdentity? Identity { get; init; }
 
+    /// <summary>The etcd revision at which <see cref="Identity"/> was written; 0 when there is none.</summary>
+    public long IdentityRevision { get; init; }
+
     /// <summary>True while automatic failover is suspended: agents make no copies then.</summary>
     public bool Suspended { get; init; }
 

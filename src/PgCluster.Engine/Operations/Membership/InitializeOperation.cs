@@ -4,14 +4,19 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Takes a streaming cluster under management, or makes a new one.</summary>
+/// <summary>Adopts a streaming cluster, also in place of the one on record, or creates a new one.</summary>
 internal sealed class InitializeOperation(ClusterScope cluster, InitializeRequest request)
     : ClusterOperation(cluster, request.Why, request.Actor)
 {
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
 
+    // Their timelines and WAL positions mean nothing for another system identifier, and would make the agents stop the new primary.
+    private static readonly string[] LeadershipKeys =
+        [StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.StandbyLease, StoreKeys.Synchronous, StoreKeys.Operation];
+
     private readonly Dictionary<string, DateTimeOffset?> _startedAt = new(StringComparer.Ordinal);
     private string? _system;
+    private (string SystemIdentifier, long Revision)? _replaced;
     private IReadOnlyList<FormerSlot> _formerSlots = [];
 
     protected override string Purpose => Plan.Kind;
@@ -30,9 +35,13 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
         Decide(await LookAsync(cancellationToken));
 
-    public OperationPlan Decide(InitializeFacts facts) => request.New
-        ? CreatePlan(NewClusterChecks.Assess(facts, request), AddStepsToMake)
-        : CreatePlan(AdoptionChecks.Assess(facts), () => AddStepsToAdopt(facts));
+    public OperationPlan Decide(InitializeFacts facts) => request switch
+    {
+        { New: true, Replace: true } => throw new PgClusterException(
+            Reason.InvalidArgument, "a cluster cannot be both created and replaced; pass either --new or --replace"),
+        { New: true } => CreatePlan(NewClusterChecks.Assess(facts, request), AddStepsToMake),
+        _ => CreatePlan(request.Replace ? ReplacementChecks.Assess(facts) : AdoptionChecks.Assess(facts), () => AddStepsToAdopt(facts)),
+    };
 
     private void AddStepsToMake()
     {
@@ -54,14 +63,18 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private void AddStepsToAdopt(InitializeFacts facts)
     {
         string[] renamed = [.. AdoptionChecks.Renamed(facts, Primary).Select(n => n.Name)];
-        var system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
+        _system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
+        _replaced = request.Replace ? (facts.Identity!.SystemIdentifier, facts.IdentityRevision) : null;
         _formerSlots = AdoptedSlots.Find(facts);
         LockStep();
         Step("recheck", "verify that the servers have not changed since planning", All, ToNotice, Guarded(RecheckAsync));
         Step("names", "set each standby's application_name to its node name (ALTER SYSTEM and reload)", renamed, Options.FollowTimeout,
             Guarded(ct => NameAsync(renamed, ct)));
-        Step("identity", $"record system identifier {system} in etcd; the agents then manage the servers", null, Config.Etcd.Timeout,
-            Guarded(IdentifyAsync), pointOfNoReturn: true);
+        var record = _replaced is { } old
+            ? $"replace system identifier {old.SystemIdentifier} with {_system} in etcd, and delete the records of earlier leaders"
+            : $"record system identifier {_system} in etcd";
+        Step("identity", $"{record}; the agents then manage the servers", null, Config.Etcd.Timeout, Guarded(IdentifyAsync),
+            pointOfNoReturn: true);
         Step("lead", $"wait until {Primary.Name} is the leader and is published", [Primary.Name], ToNotice, Guarded(LeadAsync));
         if (_formerSlots.Count > 0)
         {
@@ -80,7 +93,14 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         await Task.WhenAll(health, nodes);
         var facts = new InitializeFacts { Config = Config, Store = await health, Nodes = await nodes };
         return facts.Store.HasQuorum && await ClusterState.ReadAsync(Store, Config, cancellationToken) is var state
-            ? facts with { Identity = state.Cluster, Leader = state.Leader, LastLeader = state.LastLeader, Suspended = state.IsSuspended }
+            ? facts with
+            {
+                Identity = state.Cluster,
+                IdentityRevision = state[StoreKeys.Cluster]?.ModRevision ?? 0,
+                Leader = state.Leader,
+                LastLeader = state.LastLeader,
+                Suspended = state.IsSuspended,
+            }
             : facts;
     }
 
@@ -107,8 +127,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private async Task<string> RecheckAsync(CancellationToken cancellationToken)
     {
         var facts = await LookAsync(cancellationToken);
-        var now = new InitializeOperation(Cluster, request).Decide(facts);
-        if (now.Steps.Count == 0 || now.To != Plan.To || !(request.New || AdoptedSlots.Find(facts).SequenceEqual(_formerSlots))
+        var again = new InitializeOperation(Cluster, request);
+        var now = again.Decide(facts);
+        if (now.Steps.Count == 0 || now.To != Plan.To || (again._system, again._replaced) != (_system, _replaced)
+            || !again._formerSlots.SequenceEqual(_formerSlots)
             || !now.Steps.Select(s => (s.Name, s.Node)).SequenceEqual(Plan.Steps.Select(s => (s.Name, s.Node))))
         {
             var changed = now.Checks.FirstOrDefault(c => c.Status == CheckStatus.Failed);
@@ -122,7 +144,6 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             _startedAt[node.Name] = node.Survey!.StartedAt;
         }
 
-        _system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
         return "nothing has changed";
     }
 
@@ -161,19 +182,26 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         var identity = new ClusterIdentity(_system!, Config.Name, Time.GetUtcNow(), request.Actor)
         {
             FormerSlots = _formerSlots.Count > 0 ? _formerSlots : null,
+            Replaces = _replaced?.SystemIdentifier,
         };
+        StoreCondition[] asPlanned = _replaced is { } old
+            ? [new StoreCondition.ModRevisionIs(StoreKeys.Cluster, old.Revision)]
+            : [new StoreCondition.Absent(StoreKeys.Cluster), new StoreCondition.Absent(StoreKeys.LastLeader)];
         var commit = await Store.CommitAsync(
             [
-                new StoreCondition.Absent(StoreKeys.Cluster),
+                .. asPlanned,
                 new StoreCondition.Absent(StoreKeys.Leader),
-                new StoreCondition.Absent(StoreKeys.LastLeader),
                 new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
             ],
-            [new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson())],
+            [
+                new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson()),
+                .. (_replaced is null ? [] : LeadershipKeys).Select(key => new StoreOperation.Delete(key)),
+            ],
             cancellationToken);
         return commit.Succeeded
-            ? $"{Config.Name} has system identifier {_system}"
-            : throw new PgClusterException(Reason.PlanStale, "another caller initialized the cluster first, or the cluster lock was lost")
+            ? $"{Config.Name} has system identifier {_system}{(identity.Replaces is { } before ? $" instead of {before}" : "")}"
+            : throw new PgClusterException(
+                Reason.PlanStale, "another caller initialized the cluster first, a node became the leader, or the cluster lock was lost")
             {
                 IsUndoSafe = true,
             };
@@ -259,9 +287,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         var restarted = (await LookAsync(cancellationToken)).Nodes
             .Where(n => _startedAt[n.Name] is { } before && n.Survey is { } survey && survey.StartedAt != before).Select(n => n.Name)
             .ToArray();
-        return restarted.Length == 0
-            ? $"{string.Join(", ", standbys)} stream; no server was restarted"
-            : $"{string.Join(", ", standbys)} stream; {string.Join(", ", restarted)} restarted during the operation";
+        return (standbys.Length == 0 ? "no standby has data yet" : $"{string.Join(", ", standbys)} stream")
+            + (restarted.Length == 0 ? "; no server was restarted" : $"; {string.Join(", ", restarted)} restarted during the operation");
     }
 
     /// <summary>

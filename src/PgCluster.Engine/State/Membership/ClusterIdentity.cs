@@ -3,8 +3,8 @@ using System.Text.Json;
 namespace PgCluster.Engine.State;
 
 /// <summary>
-/// Value of <c>/cluster</c>: which database system this cluster is. Written once, by the first leader or by whoever initialises the
-/// cluster, and never changed: a server with another system identifier is not of this cluster, and its agent leaves it alone.
+/// Value of <c>/cluster</c>: which database system this cluster is. The first leader or the initialization writes it, and only an
+/// operator replaces it. A server with another system identifier is not of this cluster, and its agent leaves it alone.
 /// </summary>
 /// <param name="SystemIdentifier">PostgreSQL's system identifier, made by initdb and the same on every server of the cluster.</param>
 /// <param name="InitializedAt">When it was written, by the writer's clock.</param>
@@ -13,6 +13,16 @@ internal sealed record ClusterIdentity(string SystemIdentifier, string Name, Dat
 {
     /// <summary>The member slots from before the adoption, which the agents replace; null when there were none.</summary>
     public IReadOnlyList<FormerSlot>? FormerSlots { get; init; }
+
+    /// <summary>The system identifier that an operator has replaced with this one; null for the cluster's first.</summary>
+    public string? Replaces { get; init; }
+
+    /// <summary>
+    /// The identity that an agent acts on. It keeps the one that it knows when etcd loses the key or another cluster is initialized under
+    /// the same key, and changes it only for an operator's replacement.
+    /// </summary>
+    public static ClusterIdentity? InForce(ClusterIdentity? known, ClusterIdentity? stored) =>
+        stored is { Replaces: not null } ? stored : known ?? stored;
 
     /// <summary>True when that system identifier is known and not this cluster's.</summary>
     public bool IsForeign(string? systemIdentifier) => systemIdentifier is not null && systemIdentifier != SystemIdentifier;
