@@ -1,6 +1,7 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
@@ -79,11 +80,34 @@ public sealed class ArchiveLab : ClusterLab
 
     internal string DataOf(string node) => Path.Combine(Info.Path, node, "data");
 
-    internal async Task<string> AskAsync(string node, string sql)
+    /// <summary>Recovers a base backup to the end of the archive, and runs a query there.</summary>
+    internal async Task<string> AskRestoredAsync(string backup, string sql)
+    {
+        using var ports = new LoopbackPorts();
+        var port = ports.Take();
+        await File.AppendAllTextAsync(
+            Path.Combine(backup, "postgresql.auto.conf"),
+            $"port = {port}\narchive_mode = off\nrestore_command = '{Archive.RestoreCommand}'\n", Token);
+        DurableFile.Write(Path.Combine(backup, "recovery.signal"), "", ServerInstance.PrivateFile, Account);
+        try
+        {
+            await this.RunAsync("pg_ctl", "start", "-D", backup, "-l", backup + ".log");
+            await Poll.UntilAsync("the recovery has ended", async () => await AskAsync(port, "SELECT pg_is_in_recovery()") == "False");
+            return await AskAsync(port, sql);
+        }
+        finally
+        {
+            await this.RunAsync("pg_ctl", "stop", "-D", backup, "-m", "immediate");
+        }
+    }
+
+    internal Task<string> AskAsync(string node, string sql) => AskAsync(PortOf(node), sql);
+
+    private async Task<string> AskAsync(int port, string sql)
     {
         await using var connection = new NpgsqlConnection(string.Create(
             CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={PortOf(node)};Passfile={Info.PasswordFile};Username={Config.Postgres.User};Pooling=false;Command "
+            $"Host=127.0.0.1;Port={port};Passfile={Info.PasswordFile};Username={Config.Postgres.User};Pooling=false;Command "
                 + $"Timeout=60"));
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);

@@ -8,6 +8,9 @@ namespace PgCluster.Tests.Integration.Failover;
 [Trait("Run", "all")]
 public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
 {
+    // In seconds, and less than one call of a slow command takes.
+    private const double ShortPause = 4;
+
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
@@ -69,7 +72,49 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
     }
 
     [Theory]
+    [InlineData("slow")]
+    [InlineData("fails")]
+    [InlineData("hangs")]
+    public async Task A_restore_has_every_commit_after_failovers_with_a_faulty_archive_command(string fault)
+    {
+        var primary = await lab.ReadyAsync();
+        var (table, backup) = ("archived_" + fault, Path.Combine(lab.Info.Path, primary, "backup-" + fault));
+        await lab.RunAsync(
+            "pg_basebackup", "-h", "127.0.0.1", "-p", $"{lab.PortOf(primary)}", "-U", "replicator", "-D", backup, "-c", "fast", "-N");
+        (fault == "slow" ? lab.Archive.Slow : fault == "fails" ? lab.Archive.Fail : (Action)lab.Archive.Hang)();
+
+        await WriteAsync(primary);
+        var planned = await lab.FailOverAsync(new FailoverRequest { Actor = "it@here" });
+        Assert.True(planned.PausedSeconds < ShortPause, string.Join(" | ", planned.Steps));
+        var lost = (await lab.SettledNodesAsync())[0];
+        await WriteAsync(lost);
+        try
+        {
+            var last = await lab.LoseAsync(lost);
+            await WriteAsync(last);
+            lab.Archive.Release();
+            await lab.UntilCompleteAsync(last);
+
+            Assert.Equal("600", await lab.AskRestoredAsync(backup, $"SELECT count(*) FROM {table}"));
+        }
+        finally
+        {
+            await lab.StartAgainAsync("agent-" + lost);
+        }
+
+        // One complete segment, and one that the failover interrupts.
+        async Task WriteAsync(string node)
+        {
+            await lab.InsertAsync(node, table, 100);
+            await lab.AskAsync(node, TestArchive.SwitchSql);
+            await lab.InsertAsync(node, table, 100);
+        }
+    }
+
+    [Theory]
     [InlineData("sleep 0.3; exit 1")]
+    [InlineData("sleep 5; exit 1")]
+    [InlineData("exit 1")]
     [InlineData("sleep 600")]
     public async Task Failovers_do_not_wait_for_restore_command_and_put_it_back(string command)
     {
@@ -88,7 +133,8 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
         await UntilInForceAsync();
         var target = lab.Names.Except([await lab.PrimaryAsync()]).First();
         var postmaster = lab.Postmaster(target);
-        await lab.FailOverAsync(new FailoverRequest { Target = target, Actor = "it@here" });
+        var report = await lab.FailOverAsync(new FailoverRequest { Target = target, Actor = "it@here" });
+        Assert.True(report.PausedSeconds < ShortPause, string.Join(" | ", report.Steps));
         Assert.Equal(postmaster, lab.Postmaster(target));
         await UntilInForceAsync();
         await lab.SetEverywhereAsync("restore_command", "");

@@ -3,7 +3,7 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>
-/// A WAL archive in a directory, with the commands of the PostgreSQL manual. A test can make archive_command fail or hang.
+/// A WAL archive in a directory, with the commands of the PostgreSQL manual. A test can make archive_command slow, fail or hang.
 /// </summary>
 internal sealed class TestArchive
 {
@@ -19,8 +19,8 @@ internal sealed class TestArchive
     internal string Directory { get; }
 
     internal string Command =>
-        $"while [ -e {Directory}.hangs ]; do sleep 0.1; done; test ! -e {Directory}.fails && test ! -f {Directory}/%f && cp %p "
-            + $"{Directory}/%f";
+        $"while [ -e {Directory}.hangs ]; do sleep 0.1; done; test ! -e {Directory}.slow || sleep 5; "
+            + $"test ! -e {Directory}.fails && test ! -f {Directory}/%f && cp %p {Directory}/%f";
 
     internal string RestoreCommand => $"cp {Directory}/%f %p";
 
@@ -30,8 +30,12 @@ internal sealed class TestArchive
 
     internal void Hang() => File.WriteAllText(Directory + ".hangs", "");
 
+    /// <summary>Each call takes five seconds.</summary>
+    internal void Slow() => File.WriteAllText(Directory + ".slow", "");
+
     internal void Release()
     {
+        File.Delete(Directory + ".slow");
         File.Delete(Directory + ".fails");
         File.Delete(Directory + ".hangs");
     }
