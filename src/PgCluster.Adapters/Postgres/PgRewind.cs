@@ -168,6 +168,16 @@ internal sealed class PgRewind(
         var upstream = await link.ReadAsync(cancellationToken);
         var own = LocalWal.Read(dataDirectory, control);
         var fork = own.History.ForkFrom(upstream.History)?.Lsn ?? Lsn.Zero;
+
+        // The checkpoint that this rewind has requested may have recycled WAL since the rewind was chosen.
+        if (fork != Lsn.Zero && fork < upstream.OldestWal && !await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken))
+        {
+            throw new PgClusterException(
+                Reason.PostgresUnavailable,
+                $"cannot rewind from {upstream.Name}: it no longer has the WAL from {fork}; "
+                    + "reinitialize the node with Repair-PgClusterNode -Method Clone");
+        }
+
         if (Directory.Exists(_work.Wal))
         {
             Directory.Delete(_work.Wal, recursive: true);

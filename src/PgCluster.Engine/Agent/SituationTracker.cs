@@ -36,7 +36,13 @@ internal sealed class SituationTracker(
         }
 
         var state = State = await node.UpdateSuspensionsAsync(reading.State, cancellationToken);
-        node.Cluster ??= state.Cluster;
+        var identity = ClusterIdentity.InForce(node.Cluster, state.Cluster);
+        if (node.Cluster?.IsForeign(identity?.SystemIdentifier) == true)
+        {
+            (node.LastLeaderReport, node.HasRewrittenWal) = (null, false);
+        }
+
+        node.Cluster = identity;
         await VerifyMembersAsync(cancellationToken);
         node.WaitsFor = reading.WaitsFor;
         node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended;

@@ -46,6 +46,10 @@ public sealed class RejoinTests : IAsyncDisposable
         Assert.Equal(RejoinMethod.Rewind, RejoinRule.Decide(withArchive, All).Method);
         await File.WriteAllTextAsync(conf, own, Token);
 
+        var refused = await Assert.ThrowsAsync<PgClusterException>(
+            () => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), keepCopy: false, Token));
+        Assert.Contains("no longer has the WAL", refused.Message, StringComparison.Ordinal);
+
         var keeping = _lab.Reopen("pg01", options => options with { KeepWalLimit = 1 << 30 });
         var cloned = await keeping.StandbySource.CloneAsync(_lab.Address("pg02"), plan.KeepCopy, null, Token);
         Assert.NotEmpty(Directory.GetFiles(cloned.KeptDirectory!));
