@@ -52,7 +52,8 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
 
         // If the client does not read, the first signal leaves the sender blocked in writing its error message.
         var began = server.Time.GetTimestamp();
-        while (senders.Count(sender => sender.Signal(UnixSignal.Terminate)) > 0 && server.Time.GetElapsedTime(began) < AbortTimeout)
+        while ((senders = senders.FindAll(sender => sender.Signal(UnixSignal.Terminate))).Count > 0
+            && server.Time.GetElapsedTime(began) < AbortTimeout)
         {
             await Task.Delay(BetweenSignals, server.Time, cancellationToken);
         }
