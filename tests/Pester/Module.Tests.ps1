@@ -33,7 +33,7 @@ BeforeDiscovery {
         'Get-PgSwitchoverLog'   = 'After', 'Last', 'Limit', 'SourceUri', 'TargetUri'
         'Get-PgSyncedNode'      = 'ConfigFile', 'Connection', 'ForcePrimary', 'MaxLagBytes', 'MaxLagSec', 'PastLsn'
         'Import-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'NoRestart', 'Path', 'Reason', 'WhatIf'
-        'Initialize-PgCluster'  = 'Check', 'ConfigFile', 'Confirm', 'Connection', 'Encoding', 'Locale', 'New', 'Primary', 'Reason', 'TimeoutSec', 'WhatIf'
+        'Initialize-PgCluster'  = 'Check', 'ConfigFile', 'Confirm', 'Connection', 'Encoding', 'Locale', 'New', 'Primary', 'Reason', 'Replace', 'TimeoutSec', 'WhatIf'
         'Invoke-PgElection'     = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
         'Invoke-PgFailover'     = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Reason', 'Target', 'WhatIf'
         'Invoke-PgHandover'     = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'Reason', 'Timeout', 'WhatIf'
