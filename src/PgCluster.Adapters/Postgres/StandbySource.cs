@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
@@ -11,7 +10,7 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class StandbySource(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, UpstreamConfig upstreamConfig,
     RestoreCommandOverride restore, ServerLeftovers leftovers, PostmasterProcess process, BaseBackupObstacles obstacles,
-    ServerStatusReader probe, RejoinInspection inspection, StandbyFromBackup? fromBackup) : IStandbySource
+    ServerStatusReader probe, RejoinInspection inspection) : IStandbySource
 {
     private static readonly TimeSpan StreamingPoll = TimeSpan.FromMilliseconds(20);
 
@@ -53,12 +52,8 @@ internal sealed class StandbySource(
         Action<CopyProgress>? progress = null)
     {
         var began = server.Time.GetTimestamp();
-        var (kept, needsArchive) = await ReplaceDataAsync(upstream, keepOld, progress, cancellationToken);
-        if (!needsArchive)
-        {
-            await restore.SuspendForStartAsync(cancellationToken);
-        }
-
+        var kept = await ReplaceDataAsync(upstream, keepOld, progress, cancellationToken);
+        await restore.SuspendForStartAsync(cancellationToken);
         await (start ?? process.StartAsync)(cancellationToken);
         while (await probe.ReadAsync(cancellationToken) is { State: not NodeState.Running } status)
         {
@@ -71,7 +66,6 @@ internal sealed class StandbySource(
             await Task.Delay(StreamingPoll, server.Time, cancellationToken);
         }
 
-        fromBackup?.NoteStreaming();
         BaseBackup.RemoveLeftovers(BackupLocation.Find(server.Options.DataDirectory));
         PostgresLog.Cloned(server.Logger, server.Options.NodeName, upstream.Name, kept ?? "", server.ElapsedMs(began));
         return new RejoinResult(true, kept);
@@ -91,7 +85,7 @@ internal sealed class StandbySource(
     }
 
     /// <summary>Takes the base backup and puts it in place. Returns where the old data directory or its WAL is kept.</summary>
-    private async Task<(string? Kept, bool NeedsArchive)> ReplaceDataAsync(
+    private async Task<string?> ReplaceDataAsync(
         UpstreamAddress upstream, bool keepOld, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         using var gate = await server.EnterGateAsync(cancellationToken);
@@ -110,17 +104,16 @@ internal sealed class StandbySource(
                 ? default((string, string)?)
                 : await upstreamConfig.ReachAsync(upstream, () => link.ReadOwnSettingsAsync(cancellationToken));
             var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
-            var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(fromBackup, progress, cancellationToken));
+            var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(progress, cancellationToken));
             settings.Edit_NeedsGate(
                 conf => upstreamConfig.SetUpstream(conf, upstream, inForce)
-                    | (backup.IsFromRepository && restore.Resume(conf) | fromBackup!.SetRestoreCommand(conf))
                     | (theirs is var (listens, list) && SetOwnAddress(conf, listens, upstream) | SetOwnList(conf, list, upstream)),
                 clone);
             DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
             var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken);
             await KillIntruderAsync(cancellationToken);
-            return (backup.Swap(keepOld) ?? wal, backup.IsFromRepository);
+            return backup.Swap(keepOld) ?? wal;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -56,8 +56,6 @@ internal static class CommandTree
             SettingsCommand.Create(),
             AccessCommand.Create(),
             RepairCommand.Create(),
-            BackupCommand.Create(),
-            RestoreCommand.Create(),
             AttachCommand.Create(),
             MaintenanceCommand.Create(),
             SuspendCommand.Create(),

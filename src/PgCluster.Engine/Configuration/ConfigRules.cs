@@ -25,7 +25,6 @@ internal static class ConfigRules
             .. PgcmAddresses(config),
             .. KnownNodes(config),
             .. SynchronousStandbys(config),
-            .. config.Backup.Check(config.Manager),
         ];
     }
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace PgCluster.Engine.State;
+namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Names of WAL segments: timeline, and number in two halves.</summary>
 internal static class WalSegment
