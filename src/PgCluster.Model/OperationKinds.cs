@@ -10,6 +10,7 @@ internal static class OperationKinds
     public const string Rejoin = "rejoin";
     public const string Repair = "repair";
     public const string Restart = "restart";
+    public const string Restore = "restore";
     public const string Role = "role";
     public const string Settings = "settings";
     public const string Synchronous = "synchronous";

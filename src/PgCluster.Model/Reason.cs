@@ -149,4 +149,8 @@ public enum Reason
 
     /// <summary>A setup command failed on a host.</summary>
     HostSetupFailed,
+    /// <summary>The backup repository cannot be used, or a backup failed.</summary>
+    BackupFailed,
+    /// <summary>A backup could not be restored to the requested target.</summary>
+    RestoreFailed,
 }

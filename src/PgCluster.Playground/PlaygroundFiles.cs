@@ -37,6 +37,7 @@ internal static class PlaygroundFiles
         "max_replication_slots = 20",
         "wal_keep_size = 256MB",
         "max_wal_size = 512MB",
+        .. state.Backup ? ["archive_mode = on"] : Array.Empty<string>(),
         "",
         "# A standby reconnects to its primary after 0.2 s instead of 5 s, because synchronous commits wait for it.",
         "wal_retrieve_retry_interval = 200ms",
@@ -134,6 +135,7 @@ internal static class PlaygroundFiles
         Name = state.Name,
         Manager = state.Manager,
         Tls = tls,
+        Backup = new BackupConfig { Repository = state.Backup ? paths.Backups : "" },
         Etcd = new EtcdConfig
         {
             Endpoints = EtcdEndpoints(state),

@@ -63,6 +63,11 @@ internal sealed class PlaygroundManager
         options.Validate();
         new PlaygroundPaths(Path.Combine(_home.Root, options.Name)).Validate();
         var programs = _findPrograms();
+        if (options.Backup)
+        {
+            PlaygroundPrograms.Require(PostgresBinaries.SearchPath(), "pgbackrest", "pgbackrest");
+        }
+
         var launcher = _makeLauncher(options);
         launcher.Validate();
         if (options.Hosts is { } hosts)
@@ -147,6 +152,11 @@ internal sealed class PlaygroundManager
             PlaygroundAccess.WriteCertificates(run.State, run.Paths, _time, run.Write);
         }
 
+        if (run.State.Backup)
+        {
+            run.Home.Make(run.Paths.Backups);
+        }
+
         progress.Report("Starting etcd");
         await StartEtcdAsync(run, cancellationToken);
 
@@ -199,6 +209,7 @@ internal sealed class PlaygroundManager
             Synchronous = options.Synchronous,
             Password = options.Password ?? PlaygroundAccess.NewPassword(),
             Tls = options.Tls,
+            Backup = options.Backup,
             Servers = [],
             Etcd = [],
             Poolers = [],

@@ -28,6 +28,9 @@ internal sealed record PlaygroundOptions
     /// </summary>
     public bool Tls { get; init; }
 
+    /// <summary>True for a backup repository in the playground's directory.</summary>
+    public bool Backup { get; init; }
+
     /// <summary>Options of its configuration, by path, for example leader.ttl: what they are otherwise is the product's default.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 
@@ -61,6 +64,11 @@ internal sealed record PlaygroundOptions
             throw Invalid(
                 nameof(EtcdMembers),
                 $"a playground needs 1, 3 or 5 etcd members, not {EtcdMembers}: an even number of members adds no fault tolerance");
+        }
+
+        if (Backup && !Manager.Has(ManagerCapability.ServerControl))
+        {
+            throw Manager.Unsupported("managing backups", Name, "create the playground with the native manager");
         }
 
         Hosts?.Validate(this);

@@ -26,6 +26,8 @@ internal sealed record PlaygroundPaths(string Root)
     /// <summary>The file that names the process which is at work as a daemon.</summary>
     internal string HandoffOwner(string cluster, string daemon) => Path.Combine(Handoff, cluster, daemon, "owner");
 
+    internal string Backups => Path.Combine(Root, "backups");
+
     internal string UserList => Path.Combine(Root, "userlist.txt");
 
     /// <summary>libpq's password file, with every role.</summary>

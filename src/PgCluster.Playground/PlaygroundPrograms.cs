@@ -36,7 +36,7 @@ internal sealed record PlaygroundPrograms(string PostgresBin, string Etcd, strin
         return output.Split('\n')[0].Split(' ')[^1];
     }
 
-    private static string Require(IReadOnlyList<string> directories, string program, string package) =>
+    internal static string Require(IReadOnlyList<string> directories, string program, string package) =>
         directories.Select(directory => Path.Combine(directory, program)).FirstOrDefault(File.Exists)
         ?? throw new PgClusterException(
             Reason.MissingProgram, $"'{program}' is not installed; on Debian and Ubuntu, install the package '{package}'")

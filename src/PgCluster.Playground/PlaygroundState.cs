@@ -41,6 +41,9 @@ internal sealed record PlaygroundState
     /// <summary>True when etcd and the agents want its certificate.</summary>
     public bool Tls { get; init; }
 
+    /// <summary>True when the servers archive to a backup repository.</summary>
+    public bool Backup { get; init; }
+
     /// <summary>The members of etcd.</summary>
     public required IReadOnlyList<EtcdMember> Etcd { get; init; }
 

@@ -25,6 +25,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     public ISettingsAgent Settings(string name) => new GrpcSettingsAgent(name, new SettingsAgent.SettingsAgentClient(Agent(name)));
 
+    public IBackupAgent Backups(string name) => new GrpcBackupAgent(name, new BackupAgent.BackupAgentClient(Agent(name)));
+
     public IPoolerAgent Pooler(string name, string keeper)
     {
         var (peer, who) = (At(keeper), $"the controller of pooler {name}");

@@ -17,7 +17,10 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
     // Backups and rewinds of other nodes leave out whatever has such a name.
     private const string Inside = "pgsql_tmp.";
 
-    internal string Work => Named("pgcluster-clone");
+    /// <summary>Separates a restored copy from a base backup, which may be taken at the same time.</summary>
+    internal string WorkName { get; init; } = "pgcluster-clone";
+
+    internal string Work => Named(WorkName);
 
     /// <summary>Its part of the new copy, until that is put in place.</summary>
     internal string Copy => Path.Combine(Work, "data");

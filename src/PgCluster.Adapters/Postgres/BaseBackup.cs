@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Adapters.Process;
+using PgCluster.Adapters.Backups;
 using PgCluster.Engine.Ports;
 
 namespace PgCluster.Adapters.Postgres;
@@ -13,6 +13,9 @@ internal sealed class BaseBackup(
 {
     private readonly BackupLocation _data = BackupLocation.OfData(dataDirectory);
     private List<BackupLocation> _places = [];
+
+    /// <summary>True when the copy was restored from the backup repository, and so needs WAL from the archive.</summary>
+    internal bool IsFromRepository { get; private set; }
 
     /// <summary>Keeps the WAL between the backup and the first streaming.</summary>
     private string[] Slot => link.Upstream.Slot is { Length: > 0 } slot ? ["--slot=" + slot] : [];
@@ -30,8 +33,9 @@ internal sealed class BaseBackup(
     }
 
     /// <summary>Copies the upstream, with the node's own configuration.</summary>
+    /// <param name="repository">The source to try first; null for none.</param>
     /// <returns>The data directory of the complete copy, which is not in place yet.</returns>
-    internal async Task<string> CopyAsync(Action<CopyProgress>? progress, CancellationToken cancellationToken)
+    internal async Task<string> CopyAsync(StandbyFromBackup? repository, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
         _places = BackupLocation.Find(dataDirectory, tablespaces);
@@ -48,18 +52,22 @@ internal sealed class BaseBackup(
 
             // Before the copy: whatever is wrong with one of these files costs no copy then.
             var own = SaveOwnFiles();
-            var (source, environment) = link.ReplicationArguments("pgcluster-clone");
-            await tools.CopyAsync(
-                "pg_basebackup",
-                [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
-                environment, progress, cancellationToken);
+            IsFromRepository = repository is not null && await repository.TryRestoreAsync(link, _places, progress, cancellationToken);
+            if (!IsFromRepository)
+            {
+                var (source, environment) = link.ReplicationArguments("pgcluster-clone");
+                await tools.CopyAsync(
+                    "pg_basebackup",
+                    [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
+                    environment, progress, cancellationToken);
+            }
+
             if (own is not null)
             {
                 NodeFiles.Restore(own, _data.Copy, owner);
             }
 
-            // A disk that is mounted as pg_wal needs no link.
-            Relink(_data.Copy, place => place.Location == Path.Combine(_data.Location, place.Link) ? null : place.Location);
+            new DataReplacement(_places, owner).LinkCopy();
             return _data.Copy;
         }
         catch
@@ -81,46 +89,9 @@ internal sealed class BaseBackup(
     /// </summary>
     internal string? Swap(bool keepOld)
     {
-        var kept = keepOld && Directory.Exists(_data.Location) ? NameForOld() : null;
-        foreach (var place in _places.Where(place => place.Stays))
-        {
-            PrivateDirectory.Create(OldOf(place), owner);
-        }
-
-        if (_data.Stays)
-        {
-            new BackupSwap(_data, owner).AdoptMode();
-        }
-
-        new BackupSwap(_data, owner)
-            .Run([.. _places.SelectMany(place => place.Out(OldOf(place))), .. Enumerable.Reverse(_places).SelectMany(place => place.In())]);
+        var kept = new DataReplacement(_places, owner).Swap(keepOld && Directory.Exists(_data.Location) ? NameForOld() : null);
         rewind.Remove();
-        if (kept is null)
-        {
-            return null;
-        }
-
-        // Whoever starts the old server to look at it must not write into the files of the new one.
-        Relink(OldOf(_data), OldOf);
-        return OldOf(_data);
-
-        string OldOf(BackupLocation place) => kept is null ? place.Old : place.Named(kept);
-    }
-
-    private void Relink(string directory, Func<BackupLocation, string?> targetOf)
-    {
-        using var rights = FileSystemIdentity.Of(owner);
-        foreach (var (path, target) in _places.Skip(1).Select(place => (Path: Path.Combine(directory, place.Link), Target: targetOf(place)))
-            .Where(one => Directory.Exists(Path.GetDirectoryName(one.Path))))
-        {
-            File.Delete(path);
-            if (target is not null)
-            {
-                Directory.CreateSymbolicLink(path, target);
-            }
-
-            DurableFile.SyncParent(path);
-        }
+        return kept;
     }
 
     /// <summary>Where the node's own configuration lies meanwhile; null when it has none.</summary>

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

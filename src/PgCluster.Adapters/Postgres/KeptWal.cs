@@ -1,5 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
@@ -7,7 +8,7 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>The directories DATADIR.discarded-wal-TIME, which together stay within rejoin.keep_wal_limit.</summary>
 internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, TimeProvider time, ILogger logger)
 {
-    private const string Prefix = "discarded-wal-";
+    internal const string Prefix = "discarded-wal-";
 
     /// <summary>
     /// Keeps as many of the files as fit, and removes the oldest directories to make room. A full disk is logged, and is no error.
@@ -40,6 +41,11 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
             fitting.ForEach(file => Put(file, Path.Combine(directory, Path.GetFileName(file)), move));
             DurableFile.SyncParent(Path.Combine(directory, Path.GetFileName(fitting[0])));
             DurableFile.SyncParent(directory);
+            if (KeptFileList.IncludesEnd(fitting, files))
+            {
+                KeptFileList.Write(directory, fitting, owner);
+            }
+
             return directory;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Configuration;
+
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Where the PostgreSQL of this machine is and how it is talked to.</summary>
@@ -67,6 +69,9 @@ internal sealed record LocalPostgresOptions
 
     /// <summary>Bytes of disk space for the WAL that rewinds and base backups discard; 0 keeps none.</summary>
     public long KeepWalLimit { get; init; }
+
+    /// <summary>The backup repository, with the stanza's default applied; null for none.</summary>
+    public BackupConfig? Backup { get; init; }
 
     /// <remarks>Without the password.</remarks>
     public override string ToString() => $"{NodeName} at {Host}:{Port}, {DataDirectory}";

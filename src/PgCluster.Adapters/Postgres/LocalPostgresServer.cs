@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Backups;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 
@@ -41,12 +42,19 @@ internal sealed class LocalPostgresServer : IPostgresServer
         var serverInspection = new ServerInspection(server, tracker, db, settings, upstreamConfig);
         var newServer = new NewServerCheck(server);
         var survey = new ServerSurvey(server, db, settings, upstreamConfig, probe, serverInspection, newServer);
+        StandbyFromBackup? fromBackup = null;
+        if (options.Backup is { } backup)
+        {
+            var engine = new PgBackRest(server, backup);
+            Backups = new(new BackupRepository(server, db, engine, new ArchiveSettings(server, db, settings, engine)), new ServerRestore(server, settings, engine));
+            fromBackup = new(server, engine);
+        }
 
         Queries = new ServerQueries(server, db);
         Settings = settings;
         Configuration = new ServerConfiguration(server, tracker, settings, managed);
         StandbySource = new StandbySource(
-            server, tracker, db, settings, upstreamConfig, restore, leftovers, process, obstacles, probe, inspection);
+            server, tracker, db, settings, upstreamConfig, restore, leftovers, process, obstacles, probe, inspection, fromBackup);
         Setup = new ServerSetup(server, newServer, survey);
         Slots = slots;
         Inspection = serverInspection;
@@ -72,6 +80,9 @@ internal sealed class LocalPostgresServer : IPostgresServer
     public IServerInspection Inspection { get; }
 
     public IWalArchive Archive { get; }
+
+    /// <summary>Null without a backup repository.</summary>
+    public BackupPorts? Backups { get; }
 
     public Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken) => _probe.ReadAsync(cancellationToken);
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
@@ -124,6 +125,7 @@ internal sealed class PgRewind(
                 kept = string.Create(CultureInfo.InvariantCulture, $"{name}-{i}");
             }
 
+            KeptFileList.Write(_work.Wal, DiscardedFiles(_work) ?? [], owner);
             Directory.Move(_work.Wal, kept);
         }
         else if (DiscardedFiles(_work) is { } files)

@@ -79,9 +79,12 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
             .Trim();
 
     /// <summary>Ends what an agent that died left running on this data directory.</summary>
-    internal async Task EndLeftoversAsync(CancellationToken cancellationToken)
+    internal Task EndLeftoversAsync(CancellationToken cancellationToken) => KillMarkedAsync(Mark, dataDirectory, time, cancellationToken);
+
+    /// <summary>Kills every process that has this environment variable with this value.</summary>
+    internal static async Task KillMarkedAsync(string variable, string value, TimeProvider time, CancellationToken cancellationToken)
     {
-        while (ProcessStat.AllPids().Where(pid => ProcessStat.HasEnvironment(pid, Mark, dataDirectory))
+        while (ProcessStat.AllPids().Where(pid => ProcessStat.HasEnvironment(pid, variable, value))
             .Select(ProcessIdentity.Find).OfType<ProcessIdentity>().ToList() is { Count: > 0 } left)
         {
             foreach (var process in left)

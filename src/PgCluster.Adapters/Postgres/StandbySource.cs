@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
@@ -10,7 +11,7 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class StandbySource(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, UpstreamConfig upstreamConfig,
     RestoreCommandOverride restore, ServerLeftovers leftovers, PostmasterProcess process, BaseBackupObstacles obstacles,
-    ServerStatusReader probe, RejoinInspection inspection) : IStandbySource
+    ServerStatusReader probe, RejoinInspection inspection, StandbyFromBackup? fromBackup) : IStandbySource
 {
     private static readonly TimeSpan StreamingPoll = TimeSpan.FromMilliseconds(20);
 
@@ -52,8 +53,12 @@ internal sealed class StandbySource(
         Action<CopyProgress>? progress = null)
     {
         var began = server.Time.GetTimestamp();
-        var kept = await ReplaceDataAsync(upstream, keepOld, progress, cancellationToken);
-        await restore.SuspendForStartAsync(cancellationToken);
+        var (kept, needsArchive) = await ReplaceDataAsync(upstream, keepOld, progress, cancellationToken);
+        if (!needsArchive)
+        {
+            await restore.SuspendForStartAsync(cancellationToken);
+        }
+
         await (start ?? process.StartAsync)(cancellationToken);
         while (await probe.ReadAsync(cancellationToken) is { State: not NodeState.Running } status)
         {
@@ -66,6 +71,7 @@ internal sealed class StandbySource(
             await Task.Delay(StreamingPoll, server.Time, cancellationToken);
         }
 
+        fromBackup?.NoteStreaming();
         BaseBackup.RemoveLeftovers(BackupLocation.Find(server.Options.DataDirectory));
         PostgresLog.Cloned(server.Logger, server.Options.NodeName, upstream.Name, kept ?? "", server.ElapsedMs(began));
         return new RejoinResult(true, kept);
@@ -85,7 +91,7 @@ internal sealed class StandbySource(
     }
 
     /// <summary>Takes the base backup and puts it in place. Returns where the old data directory or its WAL is kept.</summary>
-    private async Task<string?> ReplaceDataAsync(
+    private async Task<(string? Kept, bool NeedsArchive)> ReplaceDataAsync(
         UpstreamAddress upstream, bool keepOld, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         using var gate = await server.EnterGateAsync(cancellationToken);
@@ -104,16 +110,17 @@ internal sealed class StandbySource(
                 ? default((string, string)?)
                 : await upstreamConfig.ReachAsync(upstream, () => link.ReadOwnSettingsAsync(cancellationToken));
             var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
-            var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(progress, cancellationToken));
+            var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(fromBackup, progress, cancellationToken));
             settings.Edit_NeedsGate(
                 conf => upstreamConfig.SetUpstream(conf, upstream, inForce)
+                    | (backup.IsFromRepository && restore.Resume(conf) | fromBackup!.SetRestoreCommand(conf))
                     | (theirs is var (listens, list) && SetOwnAddress(conf, listens, upstream) | SetOwnList(conf, list, upstream)),
                 clone);
             DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
             var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken);
             await KillIntruderAsync(cancellationToken);
-            return backup.Swap(keepOld) ?? wal;
+            return (backup.Swap(keepOld) ?? wal, backup.IsFromRepository);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

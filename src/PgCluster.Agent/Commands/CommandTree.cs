@@ -56,6 +56,8 @@ internal static class CommandTree
             SettingsCommand.Create(),
             AccessCommand.Create(),
             RepairCommand.Create(),
+            BackupCommand.Create(),
+            RestoreCommand.Create(),
             AttachCommand.Create(),
             MaintenanceCommand.Create(),
             SuspendCommand.Create(),

@@ -34,10 +34,11 @@ internal static class PlaygroundCommand
         };
         var tls =
             new Option<bool>("--tls") { Description = "Require client certificates for etcd and the agents. Use this on a shared host." };
+        var backup = new Option<bool>("--backup") { Description = "Create a backup repository in the playground's directory." };
         var up = new Command(
             "new", "Creates a complete cluster on this host. The cluster keeps running after the command exits.")
         {
-            name, nameOption, manager, nodes, members, tls, settings
+            name, nameOption, manager, nodes, members, tls, backup, settings
         };
         up.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
@@ -48,6 +49,7 @@ internal static class PlaygroundCommand
                 Nodes = parsed.GetValue(nodes),
                 EtcdMembers = parsed.GetValue(members),
                 Tls = parsed.GetValue(tls),
+                Backup = parsed.GetValue(backup),
                 Settings = ReadSettings(parsed.GetValue(settings) ?? []),
                 AgentExecutable = OwnProgram.Path,
             };

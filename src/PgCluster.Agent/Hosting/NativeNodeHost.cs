@@ -75,7 +75,7 @@ internal sealed partial class NativeNodeHost(
             self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus,
             parts.Guard,
             time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName,
-            RoleHookProgram.Of(config.Roles, time));
+            RoleHookProgram.Of(config.Roles, time), parts.Server.Backups);
         var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
         var handover = new DrainOnStop(self.Name, cluster, logs.CreateLogger<DrainOnStop>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
@@ -83,7 +83,8 @@ internal sealed partial class NativeNodeHost(
         var listening = services.ListenAsync(
             node, new FailoverMigration(cluster), loaded, Protos.V1.LeaseGrantor.BindService(new LeaseGrantorService(node.Grantor)),
             Protos.V1.OperationHost.BindService(new OperationHostService(operations)),
-            Protos.V1.SettingsAgent.BindService(new SettingsAgentService(node.Settings)));
+            Protos.V1.SettingsAgent.BindService(new SettingsAgentService(node.Settings)),
+            Protos.V1.BackupAgent.BindService(new BackupAgentService(node.Backups)));
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
         await services.InheritAsync(cancellationToken);
         node.ContinueFrom(parts.Memory);

@@ -48,6 +48,10 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
     [Parameter]
     public SwitchParameter Tls { get; set; }
 
+    /// <summary>Creates a backup repository in the playground's directory. This requires pgBackRest.</summary>
+    [Parameter]
+    public SwitchParameter Backup { get; set; }
+
     /// <inheritdoc cref="NewPgClusterConfigCommand.Option"/>
     [Parameter]
     [Alias("Option")]
@@ -72,6 +76,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
             EtcdMembers = EtcdMembers,
             Synchronous = !Asynchronous,
             Tls = Tls,
+            Backup = Backup,
             Settings = OptionTable.Read(Setting),
             AgentExecutable = ModuleFiles.Agent,
             ReadyTimeout = TimeoutSec is { } seconds ? TimeSpan.FromSeconds(seconds) : null,

@@ -189,6 +189,11 @@ public static class ErrorTable
             "ForeignServer", ErrorCategory.InvalidData,
             "Check the node's host, port and data directory. If the data is no longer needed, move the directory away. The agent then "
             + "takes a new base backup."),
+        Reason.BackupFailed => new(
+            "BackupFailed", ErrorCategory.ResourceUnavailable,
+            "Check the [backup] section of the configuration, and the access to the repository. Test-PgCluster shows each node's problem."),
+        Reason.RestoreFailed => new(
+            "RestoreFailed", ErrorCategory.InvalidResult, "Run Get-PgBackup, and choose another target or another backup."),
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "the error table has no entry for this reason"),
     };
 

@@ -22,10 +22,8 @@ internal static class ProgramRunner
         try
         {
             var input = FeedAsync(process, command.Input, deadline.Token);
-            var output = process.StandardOutput.ReadToEndAsync(deadline.Token);
-            var error = command.TakeErrorLine is { } take
-                ? ReadLinesAsync(process.StandardError, take, deadline.Token)
-                : process.StandardError.ReadToEndAsync(deadline.Token);
+            var output = ReadAsync(process.StandardOutput, command.TakeOutputLine, deadline.Token);
+            var error = ReadAsync(process.StandardError, command.TakeErrorLine, deadline.Token);
             await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
             if (command.MayLeaveChildren && process.ExitCode == 0)
             {
@@ -66,6 +64,9 @@ internal static class ProgramRunner
                     $"'{command.FileName}' failed with exit code {result.ExitCode}: "
                         + $"{(result.Error.Length > 0 ? result.Error : result.Output).Trim()}"));
     }
+
+    private static Task<string> ReadAsync(StreamReader reader, Func<string, bool>? take, CancellationToken cancellationToken) =>
+        take is null ? reader.ReadToEndAsync(cancellationToken) : ReadLinesAsync(reader, take, cancellationToken);
 
     private static async Task<string> ReadLinesAsync(StreamReader reader, Func<string, bool> take, CancellationToken cancellationToken)
     {

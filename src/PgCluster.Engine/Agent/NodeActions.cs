@@ -93,6 +93,14 @@ internal sealed class NodeActions(
             case NodeAction.StopDeposed:
                 await stepDown.RunAsync("PostgreSQL was started read-only after this node had lost the leader lease");
                 break;
+            case NodeAction.StopReplaced:
+                await stepDown.RunAsync("the cluster was restored from a backup");
+                break;
+            case NodeAction.InstallRestore:
+                node.Intend(i => i.Stop());
+                node.Jobs.Start(
+                    JobKinds.Restore, null, (_, token) => node.Backups.Restore.InstallAsync(situation.Restore!.Id, token), cancellationToken);
+                break;
             case NodeAction.FenceOutdated:
                 node.HasRewrittenWal = true;
                 await stepDown.RunAsync(

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
@@ -16,6 +17,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeContext : AgentContext
 {
     private const string Restoring = "is being restored (recovery.signal), so the agent does not manage it until recovery ends";
+    private const string Replaced = "has data from before the restore of the cluster, which the agent will replace";
 
     private readonly HealthWatch _consensus;
     private readonly ClusterMembership _membership;
@@ -24,6 +26,7 @@ internal sealed class NodeContext : AgentContext
     private long _membersLogged;
     private string? _logged;
     private ServerIntent _intent = new();
+    private NodeBackupState _backup = new();
 
     public NodeContext(
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
@@ -95,6 +98,22 @@ internal sealed class NodeContext : AgentContext
     /// <summary>The state of the managed settings; null while the cluster has none.</summary>
     public SettingsStatus? Settings { get; set; }
 
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the agent has no repository.</exception>
+    [AllowNull]
+    public BackupPorts Backups
+    {
+        get => field ?? throw new PgClusterException(Reason.InvalidConfiguration, $"the agent of {Self.Name} has no backup repository")
+        {
+            Target = Self.Name, Remedy = "set backup.repository in the configuration of every node, and reload the agents",
+        };
+        init;
+    }
+
+    public NodeBackupState BackupState => Volatile.Read(ref _backup);
+
+    /// <summary>The last restore of the cluster, as last read; null when there was none.</summary>
+    public RestoreRecord? Restore { get; set; }
+
     /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
     public long LeaderlessSince { get; set; }
 
@@ -109,6 +128,8 @@ internal sealed class NodeContext : AgentContext
 
     /// <summary>Applies one transition atomically, because a lost lease stops the server without acquiring the gate.</summary>
     public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);
+
+    public void UpdateBackupState(Func<NodeBackupState, NodeBackupState> change) => ImmutableInterlocked.Update(ref _backup, change);
 
     /// <summary>
     /// Prevents other programs from starting the stopped server as a primary. An error is only logged, because a broken disk must not
@@ -178,6 +199,7 @@ internal sealed class NodeContext : AgentContext
         CannotLead = Guard.Obstacle ?? _writes.Fault,
         Job = Jobs.Current?.Info,
         Settings = Settings,
+        Backup = Config.Backup.IsEnabled ? BackupState : null,
     };
 
     /// <summary>True if the cluster still has the members that this agent started with.</summary>
@@ -212,10 +234,20 @@ internal sealed class NodeContext : AgentContext
             throw new PgClusterException(Reason.PlanStale, $"{Self.Name} {Restoring}") { Target = Self.Name };
         }
 
+        ThrowIfReplaced(Restore, status);
         if (WaitsFor is { } why)
         {
             throw new PgClusterException(
                 Reason.NotInitialized, $"{Self.Name} is waiting for the cluster to be initialized: {why}") { Target = Self.Name };
+        }
+    }
+
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the server has data from before the restore.</exception>
+    public void ThrowIfReplaced(RestoreRecord? restore, PostgresStatus? status)
+    {
+        if (status is not null && restore?.Replaces(status) == true)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{Self.Name} {Replaced}") { Target = Self.Name };
         }
     }
 
@@ -238,7 +270,9 @@ internal sealed class NodeContext : AgentContext
     }
 
     private PostgresStatus Judge(PostgresStatus status) =>
-        Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
+        Restore?.Replaces(status) == true
+            ? status with { Evidence = $"the server {Replaced}; {status.Evidence}{(LastFailure is null ? "" : $"; last error: {LastFailure}")}" }
+        : Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
             ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
         : WaitsFor is { } why ? status with { Evidence = $"waiting for the cluster to be initialized: {why}; {status.Evidence}" }
         : status.Restoring ? status with { Evidence = $"the server {Restoring}; {status.Evidence}" }

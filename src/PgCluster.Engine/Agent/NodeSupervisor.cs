@@ -32,6 +32,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private readonly RoleWatch _roleWatch = new();
     private readonly RoleLoop _roles;
     private readonly SettingsLoop _settings;
+    private readonly NodeRecovery _recovery;
     private readonly CancellationTokenSource _stopping = new();
     private Task _rounds = Task.CompletedTask;
 
@@ -43,10 +44,14 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
         IClusterPeers peers,
         HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine,
-        IRoleHook? hook = null)
+        IRoleHook? hook = null, BackupPorts? backups = null)
     {
         var config = membership.Config;
-        _node = new NodeContext(self, membership, server, directory, store, peers, consensus, guard, time, logger, version, machine);
+        _node = new NodeContext(self, membership, server, directory, store, peers, consensus, guard, time, logger, version, machine)
+        {
+            Backups = backups,
+        };
+        _recovery = new NodeRecovery(_node);
         _roles = new RoleLoop(_node, _roleWatch, hook);
         var synchronous = new SynchronousStandbyLoop(
             self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, _node.IsCutOff, time, logger);
@@ -77,6 +82,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public ILeaseGrantor Grantor => _grant;
 
     public ISettingsAgent Settings => new SettingsCommands(_node);
+
+    public IBackupAgent Backups => new BackupCommands(_node, _recovery);
 
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
     public NodeMemory Memory => _node.Memory;
@@ -128,7 +135,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             // Record heartbeats as they arrive. A round would see them late.
             TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
             _standbyLease.RunAsync(token), _revocation.RunAsync(token), WatchBackendsAsync(token), _settings.RunAsync(token),
-            WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token));
+            WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token),
+            new BackupLoop(_node, _recovery).RunAsync(token));
         await (_rounds = RunRoundsAsync(token));
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -42,7 +42,7 @@ internal sealed class SituationTracker(
             (node.LastLeaderReport, node.HasRewrittenWal) = (null, false);
         }
 
-        node.Cluster = identity;
+        (node.Cluster, node.Restore) = (identity, state.Restore);
         await VerifyMembersAsync(cancellationToken);
         node.WaitsFor = reading.WaitsFor;
         node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended;
@@ -64,6 +64,7 @@ internal sealed class SituationTracker(
         {
             Job = job,
             Cluster = node.Cluster,
+            Restore = node.Restore,
             MayInitialize = node.WaitsFor is null,
             Leader = leader,
             HoldsLease = node.Lease.IsHeld,

@@ -53,6 +53,9 @@ internal sealed record ClusterConfig
     /// <summary>How many nodes are to have which role.</summary>
     public RolesConfig Roles { get; init; } = new();
 
+    /// <summary>The backup repository and the schedule.</summary>
+    public BackupConfig Backup { get; init; } = new();
+
     /// <summary>How Pacemaker is asked, where it is the manager.</summary>
     public PacemakerConfig Pacemaker { get; init; } = new();
 

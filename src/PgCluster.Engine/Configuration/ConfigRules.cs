@@ -25,6 +25,7 @@ internal static class ConfigRules
             .. PgcmAddresses(config),
             .. KnownNodes(config),
             .. SynchronousStandbys(config),
+            .. config.Backup.Check(config.Manager),
         ];
     }
 

@@ -173,6 +173,7 @@ internal static class ConfigSchema
             { "slot_wal_limit", Size, r => r.SlotWalLimit, (r, v) => r with { SlotWalLimit = v },
                 "Maximum amount of WAL to retain for a node that is not streaming. Beyond this limit, its slot is dropped." },
         },
+        BackupConfig.Section(),
         new TableSection<FailoverConfig>("failover",
             "Modes, timeouts and limits of planned and automatic failovers.",
             c => c.Failover, (c, s) => c with { Failover = s })

@@ -15,4 +15,5 @@ internal static class ClusterCondition
     public const string NoSuccessor = nameof(NoSuccessor);
     public const string EtcdFull = nameof(EtcdFull);
     public const string EtcdUnreachable = nameof(EtcdUnreachable);
+    public const string BackupProblem = nameof(BackupProblem);
 }

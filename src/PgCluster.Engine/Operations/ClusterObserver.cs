@@ -193,6 +193,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                 Address = a.Report?.Address,
                 CannotLead = a.Report?.CannotLead,
                 Settings = a.Report?.Settings,
+                Backup = a.Report?.Backup,
                 RecordsAreOutdated = a.Report?.RecordsAreOutdated == true,
                 Manager = a.Report?.Manager,
             };

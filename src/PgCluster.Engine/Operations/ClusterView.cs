@@ -94,6 +94,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>See <see cref="NodeReport.Settings"/>.</summary>
     public SettingsStatus? Settings { get; init; }
 
+    /// <summary>See <see cref="NodeReport.Backup"/>.</summary>
+    public NodeBackupState? Backup { get; init; }
+
     /// <summary>True when its agent has seen the etcd revision decrease. See <see cref="Rules.CommitQuorum.RecordsAreOutdated"/>.</summary>
     public bool RecordsAreOutdated { get; init; }
 

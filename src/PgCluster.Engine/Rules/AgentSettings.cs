@@ -18,8 +18,8 @@ internal static class AgentSettings
         // A base backup includes the upstream's listen address.
         "listen_addresses",
 
-        // Suspended during a failover or an operation.
-        "restore_command",
+        // Suspended during a failover or an operation. Like the next two, it is also set when the cluster has a backup repository.
+        "restore_command", "archive_command", "archive_mode",
 
         // Needed by a standby that synchronizes logical slots.
         "hot_standby_feedback", "wal_level",

@@ -10,6 +10,9 @@ internal static class JobKinds
 
     public const string BaseBackup = "base backup";
 
+    /// <summary>Puts a restored copy in the place of the data directory.</summary>
+    public const string Restore = "restore";
+
     /// <summary>True when the job only starts the server. Every other job owns the data directory until it finishes.</summary>
     public static bool OnlyStarts(this NodeJob job) => job is { Kind: Start, Upstream: null };
 }

@@ -71,6 +71,12 @@ internal enum NodeAction
 
     /// <summary>Cancel the running job, because it is obsolete.</summary>
     CancelJob,
+
+    /// <summary>Stop the server and release the lease, because the cluster was restored from a backup.</summary>
+    StopReplaced,
+
+    /// <summary>Replace the data directory with the restored copy.</summary>
+    InstallRestore,
 }
 
 /// <summary>An agent's immediate reaction when the leader key names a new leader.</summary>
@@ -98,6 +104,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
 
     /// <summary>The cluster's system identifier as recorded in etcd; null when none is recorded yet.</summary>
     public ClusterIdentity? Cluster { get; init; }
+
+    /// <summary>The last restore of the cluster; null when there was none.</summary>
+    public RestoreRecord? Restore { get; init; }
 
     /// <summary>True when <see cref="FirstStartRule"/> lets the agents initialize the cluster automatically.</summary>
     public bool MayInitialize { get; init; }
@@ -164,6 +173,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
 
     /// <summary>True when the server belongs to another cluster.</summary>
     public bool IsForeign => Cluster is not null && Cluster.IsForeign(Server.SystemIdentifier);
+
+    /// <summary>True when the server has data from before the last restore.</summary>
+    public bool IsReplaced => Restore?.Replaces(Server) == true;
 
     /// <summary>True when the cluster is managed: its system identifier is recorded, or it had a leader before that was recorded.</summary>
     public bool IsInitialized => Cluster is not null || LastLeader is not null;
@@ -262,7 +274,8 @@ internal static class NodeRule
             || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
 
     private static NodeAction WithoutJob(NodeSituation s) =>
-        s.IsForeign ? NodeAction.LeaveAlone
+        RestoreRule.Decide(s) is { } afterRestore ? afterRestore
+        : s.IsForeign ? NodeAction.LeaveAlone
         : !s.IsInitialized && !s.MayInitialize ? NodeAction.Wait
         : s.Server.Restoring ? BeingRestored(s)
         : s.Server is { Deposed: true, PostmasterPid: > 0 } ? NodeAction.StopDeposed
@@ -275,7 +288,7 @@ internal static class NodeRule
     /// <summary>A starting server appears stopped until its postmaster exists. It may still have to be stopped or replaced.</summary>
     private static NodeAction DuringStart(NodeAction action) =>
         action is NodeAction.Start or NodeAction.StartRestore or NodeAction.Recover or NodeAction.LeadAgain or NodeAction.ReleaseLeadership
-            or NodeAction.Rejoin or NodeAction.Settle
+            or NodeAction.Rejoin or NodeAction.Settle or NodeAction.InstallRestore
             ? NodeAction.None
             : action;
 

@@ -34,6 +34,10 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     /// <summary>Which database system the cluster is.</summary>
     public ClusterIdentity? Cluster => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterIdentity);
 
+    /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
+    public RestoreRecord? Restore => EngineJson.ReadOrRefuse(this[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore
+        && restore.SystemIdentifier == Cluster?.SystemIdentifier ? restore : null;
+
     /// <summary>Another database that clients move to, or have moved to.</summary>
     public Redirect? Redirect => field ??= Redirect.FromJson(this[StoreKeys.Redirect]?.Value);
 
@@ -65,7 +69,8 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         string[] small =
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
-            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease, .. more,
+            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease, StoreKeys.Restore,
+            .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }

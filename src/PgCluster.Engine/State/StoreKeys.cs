@@ -69,6 +69,18 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>Prefix of the accepted revisions of <see cref="Settings"/>, without their secrets.</summary>
     public const string SettingsHistory = "/settings-history/";
 
+    /// <summary>Prefix of the records about backups.</summary>
+    public const string Backup = "/backup/";
+
+    public const string BackupStatus = Backup + "status";
+
+    public const string BackupRequest = Backup + "request";
+
+    public const string BackupTest = Backup + "test";
+
+    /// <summary>The last restore of the cluster.</summary>
+    public const string Restore = "/restore";
+
     public static string SettingsRevision(long number) =>
         SettingsHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
 }

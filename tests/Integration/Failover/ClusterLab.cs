@@ -38,6 +38,9 @@ public class ClusterLab : IAsyncLifetime
     /// <summary>True when etcd and the agents want a certificate.</summary>
     protected virtual bool Tls => false;
 
+    /// <summary>True when the servers archive to a backup repository.</summary>
+    protected virtual bool Backup => false;
+
     public PlaygroundInfo Info { get; private set; } = null!;
 
     /// <summary>The name of the first etcd process.</summary>
@@ -69,6 +72,7 @@ public class ClusterLab : IAsyncLifetime
             Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)),
             Synchronous = Synchronous,
             Tls = Tls,
+            Backup = Backup,
             ReadyTimeout = TimeSpan.FromMinutes(4)
         };
         Info = await _manager.CreateAsync(options, null, CancellationToken.None);

@@ -19,6 +19,8 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
     public ISettingsAgent Settings(string name) => inner.Settings(name);
 
+    public IBackupAgent Backups(string name) => inner.Backups(name);
+
     public IPoolerAgent Pooler(string name, string keeper) => new Keeper(inner.Pooler(name, keeper), this);
 
     public IDaemonControl Daemons(string keeper) => inner.Daemons(keeper);

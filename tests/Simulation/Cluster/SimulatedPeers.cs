@@ -25,6 +25,8 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
 
     public ISettingsAgent Settings(string name) => throw new NotSupportedException();
 
+    public IBackupAgent Backups(string name) => throw new NotSupportedException();
+
     public IDaemonControl Daemons(string keeper) => throw new NotSupportedException();
 
     public async Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken)

@@ -86,6 +86,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         var read = ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
         await Task.WhenAll(probe, read);
         var (status, state) = (await probe, await read);
+        node.ThrowIfReplaced(state.Restore, status);
 
         // Read etcd again: the leader may have sent heartbeats during a slow probe.
         if (state[StoreKeys.Leader] is not null

@@ -24,11 +24,12 @@ internal sealed class NodeLeader(
         var now = new NodeSituation(node.Self.Name, status)
         {
             Cluster = ballot.State.Cluster,
+            Restore = ballot.State.Restore,
             Leader = ballot.State.Leader,
             LastLeader = ballot.LastLeader,
             Decision = ballot.State.Operation
         };
-        if (now.IsForeign || now.IsSuperseded || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
+        if (now.IsForeign || now.IsReplaced || now.IsSuperseded || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
             && await startCheck.CompareWithStoreAsync(status, ballot.LastLeader, cancellationToken) is not null))
         {
             return false;

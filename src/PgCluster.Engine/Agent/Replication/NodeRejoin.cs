@@ -60,11 +60,12 @@ internal sealed class NodeRejoin(NodeContext node)
         var began = node.History.Now;
         var leader = node.LeaderOf(situation);
         var rules = node.Config.Rejoin;
-        var plan = RejoinRule.DecideForAgent(
-            await node.Server.StandbySource.InspectAsync(leader, cancellationToken),
-            new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy },
-            _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0,
-            node.HasRewrittenWal);
+        var inspected = await node.Server.StandbySource.InspectAsync(leader, cancellationToken);
+        var options = new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy };
+        var replacedTimeline = _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0;
+        var plan = situation.IsReplaced
+            ? RestoreRule.Reinitialize(inspected, options)
+            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.HasRewrittenWal);
         (node.StrandedSince, node.InspectedTerm) = (0, situation.Leader.Term);
         if (plan.Method == RejoinMethod.Impossible)
         {

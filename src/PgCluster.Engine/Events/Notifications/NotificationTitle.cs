@@ -38,6 +38,7 @@ internal static class NotificationTitle
             ClusterCondition.NoSuccessor => ("No standby is eligible for failover", "A standby is eligible for failover again"),
             ClusterCondition.EtcdFull => ("etcd is full and refuses writes", "etcd accepts writes again"),
             ClusterCondition.EtcdUnreachable => ("etcd is unreachable", "etcd is reachable again"),
+            ClusterCondition.BackupProblem => ("The backups are outdated, unproven or broken", "The backups are healthy again"),
             _ => (e.Evidence, e.Evidence),
         };
         return (e.Resolved == true ? ends : begins) + (e.Actor is { } agent ? $" (seen by the {agent})" : "");

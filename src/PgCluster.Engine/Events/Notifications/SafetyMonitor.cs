@@ -1,6 +1,7 @@
 using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Events;
@@ -47,7 +48,8 @@ internal sealed class SafetyMonitor(
         List<ClusterEvent> events = [];
         if (error is null)
         {
-            events.AddRange(_shared.Take(findings).Select(f => EventOf(config, f)));
+            Finding[] backups = config.Backup.IsEnabled ? await JudgeBackupsAsync(config, facts, cancellationToken) : [];
+            events.AddRange(_shared.Take([.. findings, .. backups]).Select(f => EventOf(config, f)));
         }
         else
         {
@@ -84,6 +86,28 @@ internal sealed class SafetyMonitor(
         {
             _storeFailed = true;
             return (null, [], e);
+        }
+    }
+
+    /// <summary>A cluster whose first backup has not been attempted or has not finished yet has no problem.</summary>
+    private async Task<Finding[]> JudgeBackupsAsync(ClusterConfig config, SafetyFacts facts, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var records = await BackupRecords.ReadAsync(store, cancellationToken);
+            var isFirst = records.Status is null or { FirstBackupAt: null, Failure: null, Error: null };
+            string[] problems =
+            [
+                .. BackupHealth.Check(config.Backup, records, time.GetUtcNow()).Where(c => c.Status == CheckStatus.Failed && !isFirst)
+                    .Select(c => c.Evidence),
+                .. facts.Reports.Where(r => r.Backup?.Problem is not null).Select(r => $"{r.Name}: {r.Backup!.Problem}"),
+                .. facts.Primaries.Where(r => r.Postgres.ArchiverFailing).Select(r => $"archive_command fails on {r.Name}"),
+            ];
+            return [new(ClusterCondition.BackupProblem, problems.Length > 0, string.Join("; ", problems))];
+        }
+        catch (PgClusterException)
+        {
+            return [];
         }
     }
 

@@ -31,7 +31,8 @@ internal static class CertificateRoles
     private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons",
         "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
-        "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer");
+        "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer",
+        "pgcluster.v1.BackupAgent/SurveyBackups");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant);
@@ -42,7 +43,7 @@ internal static class CertificateRoles
         NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
         "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
-        GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings");
+        GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery");
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

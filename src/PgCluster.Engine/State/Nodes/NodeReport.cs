@@ -43,6 +43,9 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// <summary>The state of the managed settings; null when the cluster has none, and from an older agent.</summary>
     public SettingsStatus? Settings { get; init; }
 
+    /// <summary>Null when the agent has no backup repository, and from an older agent.</summary>
+    public NodeBackupState? Backup { get; init; }
+
     /// <summary>What the agent sees of Pacemaker; null where that is not the cluster's manager.</summary>
     public State.PacemakerReport? Pacemaker { get; init; }
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace PgCluster.Adapters.Postgres;
+namespace PgCluster.Engine.State;
 
 /// <summary>Names of WAL segments: timeline, and number in two halves.</summary>
 internal static class WalSegment

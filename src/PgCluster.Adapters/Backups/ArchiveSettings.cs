@@ -1,0 +1,41 @@
+using PgCluster.Adapters.Postgres;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Points the server's WAL archiving to the repository. A command that an administrator has set is never changed.</summary>
+internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, ServerSettings settings, PgBackRest engine)
+{
+    /// <inheritdoc cref="Engine.Ports.IBackupRepository.ConfigureServerAsync"/>
+    internal async Task<string?> ApplyAsync(CancellationToken cancellationToken)
+    {
+        await engine.VerifyAsync(cancellationToken);
+
+        // The running server does not show archive_command while archive_mode is off.
+        var (mode, archive, restore) = (await ReadAsync("archive_mode"), await ReadAsync("archive_command"), await ReadAsync("restore_command"));
+        if (await db.RunAsync("SELECT coalesce(current_setting('archive_library', true), '')", cancellationToken) is { Length: > 0 })
+        {
+            return "archive_library is set, so archive_command is not used; reset archive_library";
+        }
+
+        if (!IsOwn(archive) && !archive.Contains("pgbackrest", StringComparison.Ordinal))
+        {
+            return "its archive_command does not call pgBackRest; set it to an empty string, and the agent sets its own";
+        }
+
+        await settings.EditAndReloadAsync(
+            conf => (mode == "off" && conf.Set("archive_mode", "on"))
+                | (IsOwn(archive) && conf.Set("archive_command", engine.ArchiveCommand))
+                | (IsOwn(restore) && conf.Get("restore_command") != RestoreCommandOverride.SuspendedRestoreCommand
+                    && conf.Set("restore_command", engine.RestoreCommand)),
+            cancellationToken);
+        return await db.RunAsync("SHOW archive_mode", cancellationToken) == "off"
+            ? "archive_mode = on takes effect at the next restart; run Restart-PgClusterNode"
+            : null;
+
+        Task<string> ReadAsync(string name) => server.Tools().ReadSettingAsync(name, server.ConfigArguments, cancellationToken);
+    }
+
+    /// <summary>A command that only succeeds is the usual placeholder, which allows archiving to be enabled without a restart.</summary>
+    private static bool IsOwn(string command) => command is "" or "true" or "/bin/true" or "/usr/bin/true" or ":"
+        || command.EndsWith(PgBackRest.OwnCommandMark, StringComparison.Ordinal);
+}

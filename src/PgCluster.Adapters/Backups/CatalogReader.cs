@@ -1,0 +1,161 @@
+using System.Globalization;
+using System.Text.Json;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Reads the backups and the list of archived WAL from pgBackRest.</summary>
+internal static class CatalogReader
+{
+    internal const string RequestAnnotation = "pgcluster-request";
+
+    private const int NoStanza = 1;
+    private const int NoBackup = 2;
+    private const int NoStanzaData = 3;
+    private const int SegmentNameLength = 24;
+
+    internal static async Task<BackupCatalog> ReadAsync(PgBackRest engine, CancellationToken cancellationToken)
+    {
+        var (catalog, archiveId) = ParseInfo(await engine.QueryAsync(["info", "--output=json"], cancellationToken));
+        if (archiveId is null)
+        {
+            return catalog;
+        }
+
+        // The listing is sorted, and is folded while it is read.
+        var archive = $"archive/{engine.Stanza}/{archiveId}";
+        var (runs, timelines) = (new List<(WalRun Run, string LastFile)>(), new List<int>());
+        await engine.QueryAsync(["repo-ls", archive, "--recurse", "--sort=asc"], cancellationToken, path =>
+        {
+            var name = Path.GetFileName(path);
+            if (name.Split('.') is [{ Length: 8 } digits, "history"] && int.TryParse(digits, NumberStyles.HexNumber, null, out var timeline))
+            {
+                timelines.Add(timeline);
+            }
+            else if (name.Split('-') is [{ Length: SegmentNameLength } segment, _] && !name.EndsWith(".tmp", StringComparison.Ordinal)
+                && WalSegment.Parse(segment, catalog.SegmentBytes) is var (line, number))
+            {
+                if (runs is [.., var (run, _)] && run.Timeline == line && number <= run.Last + 1)
+                {
+                    runs[^1] = (run with { Last = number }, path);
+                }
+                else
+                {
+                    runs.Add((new(line, number, number, default), path));
+                }
+            }
+        });
+
+        var (wal, histories) = (new List<WalRun>(), new List<TimelineHistory>());
+        foreach (var (run, file) in runs)
+        {
+            using var listing = JsonDocument.Parse(await engine.QueryAsync(["repo-ls", $"{archive}/{file}", "--output=json"], cancellationToken));
+
+            // The segment may have expired since the listing.
+            if (listing.RootElement.TryGetProperty(".", out var entry))
+            {
+                wal.Add(run with { LastArchivedAt = DateTimeOffset.FromUnixTimeSeconds(entry.GetProperty("time").GetInt64()) });
+            }
+        }
+
+        foreach (var timeline in timelines)
+        {
+            var name = TimelineHistory.FileName(timeline);
+            try
+            {
+                histories.Add(TimelineHistory.Parse(timeline, await engine.QueryAsync(["repo-get", $"{archive}/{name}"], cancellationToken)));
+            }
+            catch (FormatException e)
+            {
+                throw new PgClusterException(Reason.BackupFailed, $"the archived file {name} is damaged", e);
+            }
+        }
+
+        return catalog with { Wal = wal, Histories = histories };
+    }
+
+    /// <summary>The tablespaces of a backup: the link in pg_tblspc, and its target.</summary>
+    internal static async Task<IReadOnlyList<(string Oid, string Location)>> ReadTablespacesAsync(
+        PgBackRest engine, string label, CancellationToken cancellationToken)
+    {
+        using var info = JsonDocument.Parse(await engine.QueryAsync(["info", "--set=" + label, "--output=json"], cancellationToken));
+        var backup = Stanza(info).GetProperty("backup").EnumerateArray().First(one => one.GetProperty("label").GetString() == label);
+        return backup.TryGetProperty("tablespace", out var all) && all.ValueKind == JsonValueKind.Array
+            ? [.. all.EnumerateArray().Select(one => (one.GetProperty("oid").ToString(), one.GetProperty("destination").GetString()!))]
+            : [];
+    }
+
+    /// <summary>The catalog without its WAL, and the archive's directory. Only the first repository of a stanza is used.</summary>
+    internal static (BackupCatalog Catalog, string? ArchiveId) ParseInfo(string json)
+    {
+        using var info = JsonDocument.Parse(json);
+        var stanza = Stanza(info);
+        var systems = stanza.GetProperty("db").EnumerateArray().ToList();
+        if (systems.Count == 0)
+        {
+            return (new(null), null);
+        }
+
+        var repository = systems.Min(db => db.GetProperty("repo-key").GetInt32());
+        var system = systems.Where(db => db.GetProperty("repo-key").GetInt32() == repository).MaxBy(db => db.GetProperty("id").GetInt32());
+        var backups = stanza.GetProperty("backup").EnumerateArray().Where(IsOfSystem)
+            .Where(backup => backup.TryGetProperty("lsn", out _) && backup.GetProperty("archive").GetProperty("start").GetString() is not null)
+            .ToList();
+        var catalog = new BackupCatalog(system.GetProperty("system-id").GetRawText())
+        {
+            MajorVersion = (int)double.Parse(system.GetProperty("version").GetString()!, CultureInfo.InvariantCulture),
+            Backups = [.. backups.Select(ToBackup)],
+        };
+        var archive = stanza.GetProperty("archive").EnumerateArray().Where(IsOfSystem).Select(one => one.GetProperty("id").GetString());
+        return (backups.Count == 0 ? catalog : catalog with { SegmentBytes = SegmentBytesOf(backups[0]) }, archive.FirstOrDefault());
+
+        bool IsOfSystem(JsonElement item) => item.GetProperty("database").GetProperty("repo-key").GetInt32() == repository
+            && item.GetProperty("database").GetProperty("id").GetInt32() == system.GetProperty("id").GetInt32();
+    }
+
+    /// <summary>The info command exits with 0 even when it cannot read the repository.</summary>
+    private static JsonElement Stanza(JsonDocument info)
+    {
+        var stanza = info.RootElement[0];
+        var status = stanza.GetProperty("repo")[0].GetProperty("status");
+        return status.GetProperty("code").GetInt32() is 0 or NoStanza or NoBackup or NoStanzaData
+            ? stanza
+            : throw new PgClusterException(
+                Reason.BackupFailed, $"could not read the backup repository: {PgBackRest.Explain(status.GetProperty("message").GetString()!)}");
+    }
+
+    private static ClusterBackup ToBackup(JsonElement backup)
+    {
+        var (time, lsn, sizes) = (backup.GetProperty("timestamp"), backup.GetProperty("lsn"), backup.GetProperty("info"));
+        return new()
+        {
+            Label = backup.GetProperty("label").GetString()!,
+            Type = backup.GetProperty("type").GetString() switch
+            {
+                "full" => BackupType.Full,
+                "diff" => BackupType.Differential,
+                _ => BackupType.Incremental,
+            },
+            StartedAt = DateTimeOffset.FromUnixTimeSeconds(time.GetProperty("start").GetInt64()),
+            FinishedAt = DateTimeOffset.FromUnixTimeSeconds(time.GetProperty("stop").GetInt64()),
+            Timeline = int.Parse(StartSegmentOf(backup).AsSpan(0, 8), NumberStyles.HexNumber, CultureInfo.InvariantCulture),
+            StartLsn = lsn.GetProperty("start").GetString()!,
+            StopLsn = lsn.GetProperty("stop").GetString()!,
+            DatabaseBytes = sizes.GetProperty("size").GetInt64(),
+            StoredBytes = sizes.GetProperty("repository").GetProperty("delta").GetInt64(),
+            HasDamagedPages = backup.TryGetProperty("error", out var error) && error.ValueKind == JsonValueKind.True,
+            RequestId = backup.TryGetProperty("annotation", out var notes) && notes.ValueKind == JsonValueKind.Object
+                && notes.TryGetProperty(RequestAnnotation, out var id) ? id.GetString() : null,
+        };
+    }
+
+    private static string StartSegmentOf(JsonElement backup) => backup.GetProperty("archive").GetProperty("start").GetString()!;
+
+    /// <summary>The repository does not record wal_segment_size. It is the size at which a backup starts in the segment that it names.</summary>
+    private static ulong SegmentBytesOf(JsonElement backup)
+    {
+        var start = Lsn.Parse(backup.GetProperty("lsn").GetProperty("start").GetString()!).Value;
+        return Enumerable.Range(20, 11).Prepend(24).Select(shift => 1UL << shift)
+            .First(size => WalSegment.Name(0, start / size, size)[8..] == StartSegmentOf(backup)[8..]);
+    }
+}

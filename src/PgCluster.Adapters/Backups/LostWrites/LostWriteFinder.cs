@@ -1,0 +1,69 @@
+using Npgsql;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>
+/// Finds the changes in the WAL that this node discarded last. A temporary server recovers a backup to the fork, and then through that WAL.
+/// The blocks that the lost transactions changed are read at both points and compared.
+/// </summary>
+internal sealed class LostWriteFinder(ServerInstance server)
+{
+    internal long MemoryLimitBytes { get; init; } = MemoryLimit.Default;
+
+    /// <summary>Returns an empty list only when the complete discarded WAL contains no committed change.</summary>
+    /// <param name="restore">Restores a backup that ended before the target. It is not called when no transaction committed.</param>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.RestoreFailed"/>: WAL is missing, or the recovery failed.
+    /// <see cref="Reason.NotSupportedHere"/>: the result exceeds the memory limit.
+    /// </exception>
+    public async Task<IReadOnlyList<LostWrite>> FindAsync(
+        Func<RecoveryTarget, CancellationToken, Task<RecoveryServer>> restore, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var control = await ControlData.ReadAsync(
+                server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+            var wal = new DiscardedWalSearch(server, control).Find(cancellationToken);
+            var writes = await CompareAsync(wal, restore, cancellationToken);
+            return [.. writes.Select(write => write with { ForkLsn = wal.Fork, WalDirectory = wal.Directory })];
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException or UnauthorizedAccessException or FormatException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw new PgClusterException(
+                Reason.RestoreFailed, $"could not find the lost writes of {server.Options.NodeName}: {ServerInstance.Describe(e)}", e)
+            {
+                Target = server.Options.NodeName,
+            };
+        }
+    }
+
+    private async Task<List<LostWrite>> CompareAsync(
+        DiscardedWal wal, Func<RecoveryTarget, CancellationToken, Task<RecoveryServer>> restore, CancellationToken cancellationToken)
+    {
+        var memory = new MemoryLimit(MemoryLimitBytes);
+        using var scan = new WalScan(server, wal);
+        var lost = await scan.ReadAfterForkAsync(memory, cancellationToken);
+        if (lost.IsEmpty)
+        {
+            return [];
+        }
+
+        // The repository need not know a timeline that this node began after the fork.
+        await using var recovery = await restore(new RecoveryTarget(wal.ForkTimeline) { Lsn = wal.Fork }, cancellationToken);
+        await scan.ReadBeforeForkAsync(lost, recovery, cancellationToken);
+        recovery.RestoreCommand = wal.RestoreCommand(recovery.RestoreCommand);
+
+        var comparison = new ClusterComparison(recovery, server.Options.Database, lost, memory);
+        var target = new RecoveryTarget(wal.History.Timeline) { Lsn = wal.Fork };
+        await recovery.RecoverAsync(target, cancellationToken);
+        using var spool = new RowSpool(recovery.DataDirectory, server.Owner);
+        await comparison.ReadForkAsync(spool, cancellationToken);
+
+        // Past the last commit, because a shutdown checkpoint releases the locks of transactions that never ended.
+        await recovery.RecoverAsync(target with { Lsn = wal.Last.Begin, Inclusive = true }, cancellationToken);
+        return await comparison.CompareAsync(cancellationToken);
+    }
+}

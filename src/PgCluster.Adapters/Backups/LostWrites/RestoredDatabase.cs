@@ -1,0 +1,141 @@
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using Npgsql;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Reads the definitions and rows of one database on the paused server.</summary>
+internal sealed class RestoredDatabase(NpgsqlConnection connection) : IAsyncDisposable
+{
+    // A paused recovery never releases the locks of open transactions, so waiting longer would not help.
+    private const string Settings = """
+        SET role NONE; SET search_path = pg_catalog; SET quote_all_identifiers = off; SET row_security = off;
+        SET DateStyle = 'ISO, YMD'; SET IntervalStyle = postgres; SET TimeZone = 'UTC'; SET extra_float_digits = 3; SET bytea_output = hex;
+        SET lock_timeout = '1s'; SET temp_file_limit = -1; SET jit = off; SET enable_seqscan = off; SET enable_tidscan = on
+        """;
+
+    // A key is a unique index on plain NOT NULL columns. Virtual generated columns are not stored.
+    private const string TablesSql = """
+        SELECT c.oid::int8, format('%I.%I', n.nspname, c.relname), coalesce(pg_relation_filenode(c.oid), 0)::int8, c.oid < 16384,
+            c.relisshared, c.relpersistence = 'u', c.relkind = 'm', CASE WHEN c.relispartition THEN pg_partition_root(c.oid)::text END,
+            a.attnum::int4, a.attname::text, quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),
+            coalesce(a.attnum = ANY (k.columns), false), a.attgenerated <> '', a.attidentity = 'a',
+            coalesce(NOT l.collisdeterministic, false), CASE WHEN a.atthasmissing THEN array_to_string(a.attmissingval, '') END
+        FROM pg_class c
+        JOIN pg_namespace n ON n.oid = c.relnamespace
+        LEFT JOIN LATERAL (
+            SELECT columns FROM pg_index i, LATERAL (SELECT (i.indkey::int2[])[0:i.indnkeyatts - 1]) AS key(columns)
+            WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL AND NOT EXISTS (
+                SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (columns) AND NOT attnotnull)
+            ORDER BY i.indisprimary DESC, i.indisreplident DESC, columns LIMIT 1) k ON true
+        LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND c.oid >= 16384 AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated <> 'v'
+        LEFT JOIN pg_collation l ON l.oid = a.attcollation
+        WHERE c.relkind IN ('r', 'p', 'm') AND c.relpersistence <> 't'
+        ORDER BY c.oid, a.attnum
+        """;
+
+    internal static async Task<RestoredDatabase> OpenAsync(RecoveryServer recovery, string name, CancellationToken cancellationToken)
+    {
+        var database = new RestoredDatabase(await recovery.OpenAsync(name, cancellationToken));
+        await using var command = database.Command(Settings);
+        await command.ExecuteNonQueryAsync(cancellationToken);
+        return database;
+    }
+
+    internal async Task<List<DatabaseEntry>> ReadDatabasesAsync(CancellationToken cancellationToken)
+    {
+        await using var command = Command("SELECT oid::int8, datname::text, datallowconn AND datconnlimit <> -2 FROM pg_database");
+        await using var reader = await command.ExecuteReaderAsync(cancellationToken);
+        List<DatabaseEntry> databases = [];
+        while (await reader.ReadAsync(cancellationToken))
+        {
+            databases.Add(new DatabaseEntry((uint)reader.GetInt64(0), reader.GetString(1), reader.GetBoolean(2)));
+        }
+
+        return databases;
+    }
+
+    internal async Task<List<TableDefinition>> ReadTablesAsync(CancellationToken cancellationToken)
+    {
+        await using var command = Command(TablesSql);
+        await using var reader = await command.ExecuteReaderAsync(cancellationToken);
+        List<TableDefinition> tables = [];
+        while (await reader.ReadAsync(cancellationToken))
+        {
+            if (tables.Count == 0 || tables[^1].Oid != reader.GetInt64(0))
+            {
+                tables.Add(new TableDefinition((uint)reader.GetInt64(0), reader.GetString(1), (uint)reader.GetInt64(2))
+                {
+                    IsCatalog = reader.GetBoolean(3),
+                    IsShared = reader.GetBoolean(4),
+                    IsUnlogged = reader.GetBoolean(5),
+                    IsMaterializedView = reader.GetBoolean(6),
+                    PartitionOf = Text(reader, 7),
+                });
+            }
+
+            if (Text(reader, 9) is { } name)
+            {
+                tables[^1].Columns.Add(new ColumnDefinition(reader.GetInt32(8), name, reader.GetString(10), reader.GetString(11))
+                {
+                    IsKey = reader.GetBoolean(12),
+                    IsGenerated = reader.GetBoolean(13),
+                    IsAlwaysIdentity = reader.GetBoolean(14),
+                    IsNondeterministic = reader.GetBoolean(15),
+                    InitialValue = Text(reader, 16),
+                });
+            }
+        }
+
+        return tables;
+    }
+
+    /// <summary>Returns rows in the order of their digests. The server sorts, so the agent holds only one row at a time.</summary>
+    /// <param name="identity">The numbers of the columns of the digest.</param>
+    /// <param name="blocks">Null for the whole table.</param>
+    internal async IAsyncEnumerable<TableRow> ReadRowsAsync(
+        TableDefinition table, IEnumerable<int> identity, IReadOnlyCollection<uint>? blocks,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        // concat calls the type's output function, which a cast to text does not always do. IS NULL is also true for ROW(NULL).
+        var values = table.Columns.Select(column => $", CASE WHEN num_nulls(t.{column.Quoted}) = 0 THEN concat(t.{column.Quoted}) END");
+        var key = identity.Select(number => "t." + table.Columns.Single(column => column.Number == number).Quoted);
+        var source = blocks is null
+            ? $"ONLY {table.Name} t"
+            : "unnest($1::tid[], $2::tid[]) AS r(low, high), "
+                + $"LATERAL (SELECT * FROM ONLY {table.Name} b WHERE b.ctid >= r.low AND b.ctid < r.high OFFSET 0) t";
+        await using var command = Command(
+            $"SELECT sha256(textsend(concat(ROW({string.Join(", ", key)})))){string.Concat(values)} FROM {source} ORDER BY 1");
+        if (blocks is not null)
+        {
+            command.Parameters.Add(Bounds(blocks.Where(block => !blocks.Contains(block - 1))));
+            command.Parameters.Add(Bounds(blocks.Select(block => block + 1).Where(block => !blocks.Contains(block))));
+        }
+
+        await using var reader = await command.ExecuteReaderAsync(cancellationToken);
+        while (await reader.ReadAsync(cancellationToken))
+        {
+            yield return new TableRow(
+                reader.GetFieldValue<byte[]>(0), [.. Enumerable.Range(1, table.Columns.Count).Select(index => Text(reader, index))]);
+        }
+    }
+
+    public ValueTask DisposeAsync() => connection.DisposeAsync();
+
+    private NpgsqlCommand Command(string sql) => new(sql, connection) { CommandTimeout = 0 };
+
+    private static NpgsqlParameter<string> Bounds(IEnumerable<uint> blocks)
+    {
+        var elements = blocks.Order().Select(block => string.Create(CultureInfo.InvariantCulture, $"\"({block},0)\""));
+        return new() { TypedValue = $"{{{string.Join(',', elements)}}}" };
+    }
+
+    private static string? Text(NpgsqlDataReader reader, int index) => reader.IsDBNull(index) ? null : reader.GetString(index);
+}
+
+/// <summary>A row of pg_database.</summary>
+internal sealed record DatabaseEntry(uint Oid, string Name, bool AllowsConnections);
+
+/// <param name="Digest">SHA-256 of the columns that identify the row.</param>
+/// <param name="Values">The text of each column; null for NULL.</param>
+internal sealed record TableRow(byte[] Digest, string?[] Values);

@@ -1,0 +1,70 @@
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Merges the rows of a table at the fork and at the end of the discarded WAL. Both are sorted by digest.</summary>
+/// <param name="before">Null for a table that was created after the fork.</param>
+internal sealed class RowComparison(string database, TableDefinition? before, TableDefinition after, MemoryLimit memory)
+{
+    private readonly int[] _oldIndexes =
+        [.. after.Columns.Select(column => before?.Columns.FindIndex(old => old.Number == column.Number) ?? -1)];
+
+    // A key that was added after the fork need not be unique among the old rows.
+    private readonly RowSql _sql = new(after, useKey: after.Key.Any() && before?.Identity.SequenceEqual(after.Identity) != false);
+
+    /// <summary>Returns deletes, then updates, then inserts, so that a unique value is released before it is used again.</summary>
+    internal async Task<List<LostWrite>> CompareAsync(IEnumerable<TableRow> oldRows, IAsyncEnumerable<TableRow> newRows)
+    {
+        List<LostWrite> writes = [];
+        using var old = oldRows.GetEnumerator();
+        var hasOld = old.MoveNext();
+        await foreach (var row in newRows)
+        {
+            for (; hasOld && old.Current.Digest.AsSpan().SequenceCompareTo(row.Digest) < 0; hasOld = old.MoveNext())
+            {
+                Add(old.Current, null);
+            }
+
+            var isPair = hasOld && old.Current.Digest.AsSpan().SequenceEqual(row.Digest);
+            Add(isPair ? old.Current : null, row);
+            hasOld = isPair ? old.MoveNext() : hasOld;
+        }
+
+        for (; hasOld; hasOld = old.MoveNext())
+        {
+            Add(old.Current, null);
+        }
+
+        return [.. writes.OrderByDescending(write => write.Kind).ThenBy(write => write.Key.Values.FirstOrDefault()?.Length)
+            .ThenBy(write => write.Key.Values.FirstOrDefault(), StringComparer.Ordinal)];
+
+        void Add(TableRow? from, TableRow? to)
+        {
+            if (Change(from is null ? null : InNewColumns(from), to?.Values) is { } write)
+            {
+                memory.Add(write);
+                writes.Add(write);
+            }
+        }
+    }
+
+    private string?[] InNewColumns(TableRow row) =>
+        [.. _oldIndexes.Select((old, index) => old < 0 ? after.Columns[index].InitialValue : row.Values[old])];
+
+    private LostWrite? Change(string?[]? from, string?[]? to)
+    {
+        var (kind, sql) = from is null ? (LostWriteKind.Insert, _sql.Insert(to!))
+            : to is null ? (LostWriteKind.Delete, _sql.Delete(from))
+            : (LostWriteKind.Update, _sql.Update(from, to));
+        return sql is null ? null : new LostWrite(kind, database, after.Name)
+        {
+            PartitionOf = after.PartitionOf,
+            Key = ByName(to ?? from, onlyKey: true),
+            OldValues = ByName(from, onlyKey: false),
+            NewValues = ByName(to, onlyKey: false),
+            Sql = sql,
+        };
+    }
+
+    private OrderedDictionary<string, string?> ByName(string?[]? values, bool onlyKey) => new(
+        after.Columns.Zip(values ?? []).Where(pair => !onlyKey || pair.First.IsKey)
+            .Select(pair => KeyValuePair.Create(pair.First.Name, pair.Second)));
+}

@@ -1,0 +1,61 @@
+using System.Security.Cryptography;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Stores the rows read at the fork in a file without a name, which disappears even if the agent is killed.</summary>
+internal sealed class RowSpool : IDisposable
+{
+    private readonly FileStream _file;
+    private readonly BinaryWriter _writer;
+    private readonly BinaryReader _reader;
+
+    internal RowSpool(string directory, OsAccount? owner)
+    {
+        using var rights = FileSystemIdentity.Of(owner);
+        var path = Path.Combine(directory, "pgsql_tmp.pgcluster-rows");
+        _file = new FileStream(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete, 1 << 16);
+        File.Delete(path);
+        (_writer, _reader) = (new BinaryWriter(_file), new BinaryReader(_file));
+    }
+
+    /// <summary>Returns a sequence that reads the rows back. Only one such sequence can be read at a time.</summary>
+    internal async Task<IEnumerable<TableRow>> AddAsync(IAsyncEnumerable<TableRow> rows)
+    {
+        var (start, count) = (_file.Seek(0, SeekOrigin.End), 0L);
+        await foreach (var row in rows)
+        {
+            count++;
+            _writer.Write(row.Digest);
+            _writer.Write7BitEncodedInt(row.Values.Length);
+            foreach (var value in row.Values)
+            {
+                _writer.Write(value is not null);
+                _writer.Write(value ?? "");
+            }
+        }
+
+        return Read(start, count);
+    }
+
+    public void Dispose()
+    {
+        _writer.Dispose();
+        _reader.Dispose();
+        _file.Dispose();
+    }
+
+    private IEnumerable<TableRow> Read(long start, long count)
+    {
+        for (_file.Position = start; count > 0; count--)
+        {
+            var row = new TableRow(_reader.ReadBytes(SHA256.HashSizeInBytes), new string?[_reader.Read7BitEncodedInt()]);
+            for (var i = 0; i < row.Values.Length; i++)
+            {
+                row.Values[i] = (_reader.ReadBoolean(), _reader.ReadString()) is (true, var value) ? value : null;
+            }
+
+            yield return row;
+        }
+    }
+}

@@ -1,0 +1,67 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>The directories of a node's restored copy. They are recorded on disk, so that the next agent can install or remove them.</summary>
+internal sealed class RestorePlaces(ServerInstance server)
+{
+    private const string WorkName = "pgcluster-restore";
+
+    internal BackupLocation Data => BackupLocation.OfData(server.Options.DataDirectory) with { WorkName = WorkName };
+
+    /// <summary>The id of the restore for which the copy is complete, promoted and shut down; empty before that.</summary>
+    internal string PreparedFor
+    {
+        get => DurableFile.ReadOrEmpty(Path.Combine(Data.Work, "prepared"), server.Owner);
+        set => DurableFile.Write(Path.Combine(Data.Work, "prepared"), value, ServerInstance.PrivateFile, server.Owner);
+    }
+
+    private string ListFile => Path.Combine(Data.Work, "places");
+
+    /// <summary>Chooses the places for a backup with these tablespaces, the data directory first.</summary>
+    internal IReadOnlyList<BackupLocation> Create(string label, IReadOnlyList<(string Oid, string Location)> tablespaces)
+    {
+        var directory = server.Options.DataDirectory;
+        var places = BackupLocation.Find(
+            directory, [.. tablespaces.Select(one => new BackupLocation(one.Location, Path.Combine(BackupLocation.Tablespaces, one.Oid)))]);
+
+        // The replay of CREATE TABLESPACE uses the recorded path, and would write into the files of the running server.
+        var newer = BackupLocation.Find(directory).Find(own => own.IsTablespace && !places.Exists(place => place.Link == own.Link));
+        var obstacle = newer is not null ? $"the tablespace in {newer.Location} was created after that backup; use a newer backup"
+            : !File.Exists(server.MainConfigFile) ? "the node has no postgresql.conf; create the cluster again, and restore into it"
+            : CopyObstacle.Of(places);
+        if (obstacle is not null)
+        {
+            throw new PgClusterException(Reason.PreflightFailed, $"cannot restore {label} on {server.Options.NodeName}: {obstacle}");
+        }
+
+        PrivateDirectory.Create(Data.Work, server.Owner);
+        DurableFile.Write(
+            ListFile, string.Concat(places.Skip(1).Select(place => $"{place.Link}\0{place.Location}\n")), ServerInstance.PrivateFile, server.Owner);
+        return Read();
+    }
+
+    internal IReadOnlyList<BackupLocation> Read() =>
+    [
+        Data,
+        .. DurableFile.ReadOrEmpty(ListFile, server.Owner).Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split('\0'))
+            .Select(fields => new BackupLocation(fields[1], fields[0]) { WorkName = WorkName }),
+    ];
+
+    /// <summary>Removes the copy. A swap that was cut short is taken back first.</summary>
+    internal void Remove()
+    {
+        if (Directory.Exists(Data.Work))
+        {
+            new BackupSwap(Data, server.Owner).TakeBack();
+            Read().Reverse().Select(place => place.Work).Where(Directory.Exists).ToList().ForEach(Delete);
+        }
+    }
+
+    internal void Delete(string directory)
+    {
+        using var rights = FileSystemIdentity.At(directory, server.Owner);
+        Directory.Delete(directory, recursive: true);
+    }
+}

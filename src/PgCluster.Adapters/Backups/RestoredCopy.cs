@@ -1,0 +1,123 @@
+using System.Globalization;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>A restored copy, which is either checked or prepared to replace the cluster.</summary>
+internal sealed class RestoredCopy : IRestoredCopy
+{
+    private readonly ServerInstance _server;
+    private readonly PgBackRest _engine;
+    private readonly RestorePlaces _places;
+    private bool _isKept;
+    private IReadOnlyList<string> _skipped = [];
+
+    /// <param name="access">Null for a server that accepts no TCP connections.</param>
+    internal RestoredCopy(ServerInstance server, PgBackRest engine, RestorePlaces places, SideServerAccess? access, int port)
+    {
+        (_server, _engine, _places) = (server, engine, places);
+        Recovery = new RecoveryServer(server, places.Data.Copy, engine.RestoreCommandIn(places.Data.Copy))
+        {
+            Port = port,
+            Settings = access?.Settings ?? new Dictionary<string, string>(),
+            AccessRules = access?.Rules ?? [],
+            RemoveFiles = () =>
+            {
+                if (!_isKept)
+                {
+                    places.Remove();
+                }
+            },
+        };
+    }
+
+    public RestoredServer Server { get => field ?? throw new InvalidOperationException("the recovery has not run yet"); private set; }
+
+    internal RecoveryServer Recovery { get; }
+
+    private string Directory => Recovery.DataDirectory;
+
+    public async Task CheckAsync(CancellationToken cancellationToken)
+    {
+        // amcheck is an extension, which a server in recovery cannot create.
+        await Recovery.PromoteAsync(cancellationToken);
+        await _server.Tools().RunAsync(
+            "pg_amcheck",
+            [
+                "--all", "--install-missing", "--no-password", "--host=" + Recovery.SocketDirectory, "--username=" + _server.Options.User,
+                "--maintenance-db=" + _server.Options.Database, string.Create(CultureInfo.InvariantCulture, $"--port={Recovery.Port}"),
+                string.Create(CultureInfo.InvariantCulture, $"--jobs={_server.Options.Backup!.Processes}"),
+            ],
+            new Dictionary<string, string?>(), cancellationToken);
+    }
+
+    public async Task PromoteAsync(int timeline, CancellationToken cancellationToken)
+    {
+        _skipped = new SkippedTimelines(Directory, _server.Owner).SkipTo(timeline);
+        await Recovery.PromoteAsync(cancellationToken);
+    }
+
+    public async Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken)
+    {
+        var archived = (await CatalogReader.ReadAsync(_engine, cancellationToken)).Histories.Select(h => TimelineHistory.FileName(h.Timeline));
+        await SetPasswordsAsync(cancellationToken);
+        await Recovery.StopAsync(cancellationToken);
+        var data = await ControlData.ReadAsync(Directory, _server.FindBinDirectory(), _server.Owner, _server.Time, cancellationToken);
+        if (data.Control.State != ControlState.ShutDown)
+        {
+            throw new PgClusterException(Reason.RestoreFailed, $"the restored server did not shut down cleanly (state {data.Control.State})");
+        }
+
+        QueueNewTimeline(data, _skipped.Except(archived));
+        DurableFile.Delete(Path.Combine(Directory, "postmaster.opts"));
+        _places.PreparedFor = restoreId;
+        return (data.Control.Timeline, data.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture));
+    }
+
+    public void Keep() => _isKept = true;
+
+    public ValueTask DisposeAsync() => Recovery.DisposeAsync();
+
+    internal async Task RecoverAsync(RecoveryTarget target, string label, CancellationToken cancellationToken)
+    {
+        var reached = await Recovery.RecoverAsync(target, cancellationToken);
+        var commit = await Recovery.QueryAsync("SELECT to_json(pg_last_xact_replay_timestamp()) #>> '{}'", cancellationToken);
+        Server = new(_server.Options.NodeName, _server.Options.Host, Recovery.Port, label, reached.ToString())
+        {
+            LastCommitAt = DateTimeOffset.TryParse(commit, CultureInfo.InvariantCulture, out var time) ? time : null,
+        };
+    }
+
+    /// <summary>The backup has the passwords of its time, or of another cluster. The agents could not log in with those.</summary>
+    private async Task SetPasswordsAsync(CancellationToken cancellationToken)
+    {
+        var options = _server.Options;
+        foreach (var (role, database) in new[] { (options.User, options.Database), (options.ReplicationUser, "replication") }.Where(r => r.Item1.Length > 0))
+        {
+            var name = role.Replace("'", "''", StringComparison.Ordinal);
+            var password = (role == options.User ? options.Password : null)
+                ?? PasswordFile.Lookup(options.PassFile, options.Host, options.Port, database, role);
+            var statement = await Recovery.QueryAsync(
+                $"SELECT format(CASE WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = '{name}') THEN 'ALTER ROLE %I LOGIN' "
+                    + $"ELSE 'CREATE ROLE %I LOGIN REPLICATION' END, '{name}')",
+                cancellationToken);
+            await Recovery.QueryAsync("SET TRANSACTION READ WRITE; " + statement + (password is null ? "" : $" PASSWORD '{ScramVerifier.Of(password)}'"), cancellationToken);
+        }
+    }
+
+    /// <summary>The temporary server did not archive, so the installed one must archive the beginning of the new timeline.</summary>
+    private void QueueNewTimeline(ControlData data, IEnumerable<string> skipped)
+    {
+        var (timeline, size) = (data.Control.Timeline, (ulong)data.SegmentBytes);
+        var queue = new ArchiveQueue(Directory, data.SegmentBytes, _server.Owner);
+        skipped.Append(TimelineHistory.FileName(timeline)).ToList().ForEach(queue.Queue);
+        var first = LocalWal.ReadHistory(Path.Combine(Directory, BackupLocation.Wal), timeline).BeginOf(timeline).Value / size;
+        for (var segment = first; segment < data.Control.CheckpointLsn.Value / size; segment++)
+        {
+            queue.Queue(WalSegment.Name(timeline, segment, size));
+        }
+    }
+}

@@ -1,0 +1,81 @@
+using Microsoft.Extensions.Logging;
+using Npgsql;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Takes a standby's files from the backup repository, which spares the primary a base backup.</summary>
+internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRest engine)
+{
+    // A standby from the repository that did not begin to stream is replaced by a base backup.
+    private bool _isUnconfirmed;
+
+    /// <summary>Returns false, with the work directories empty of it, when no backup is suitable or its restore fails.</summary>
+    internal async Task<bool> TryRestoreAsync(
+        UpstreamLink link, IReadOnlyList<BackupLocation> places, Action<CopyProgress>? progress, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (_isUnconfirmed || await ChooseAsync(link, places, cancellationToken) is not { } backup)
+            {
+                return false;
+            }
+
+            _isUnconfirmed = true;
+            LogRestoring(server.Logger, backup.Label);
+            await new BackupFiles(server, engine).RestoreAsync(
+                backup, places, percent => progress?.Invoke(new(backup.DatabaseBytes / 100 * percent, backup.DatabaseBytes)), cancellationToken);
+            await CopyConfigurationAsync(link, places[0].Copy, cancellationToken);
+            return true;
+        }
+        catch (PgClusterException e)
+        {
+            LogUnusable(server.Logger, e.Message);
+            places.Select(place => place.Copy).Where(Directory.Exists).ToList().ForEach(copy => Directory.Delete(copy, recursive: true));
+            return false;
+        }
+    }
+
+    internal bool SetRestoreCommand(PostgresAutoConf conf) => conf.Set("restore_command", engine.RestoreCommand);
+
+    internal void NoteStreaming() => _isUnconfirmed = false;
+
+    private async Task<ClusterBackup?> ChooseAsync(UpstreamLink link, IReadOnlyList<BackupLocation> places, CancellationToken cancellationToken)
+    {
+        await engine.KillLeftoversAsync(places[0].Work, cancellationToken);
+        var upstream = await link.ReadAsync(cancellationToken);
+        if (RestoreRule.BackupForStandby(await CatalogReader.ReadAsync(engine, cancellationToken), upstream) is not { } backup)
+        {
+            return null;
+        }
+
+        var tablespaces = (await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken)).Select(one => one.Oid);
+        return tablespaces.ToHashSet().SetEquals(places.Where(place => place.IsTablespace).Select(place => Path.GetFileName(place.Link)))
+            ? backup
+            : null;
+    }
+
+    /// <summary>A node without a configuration of its own needs the upstream's current one, not that of the backup.</summary>
+    private async Task CopyConfigurationAsync(UpstreamLink link, string directory, CancellationToken cancellationToken)
+    {
+        const string Sql = "SELECT name, pg_read_binary_file(name) FROM pg_ls_dir('.') AS name WHERE name LIKE '%.conf'";
+        await using var connection = await link.OpenAsync(cancellationToken);
+        await using var command = new NpgsqlCommand(Sql, connection);
+        await using var files = await command.ExecuteReaderAsync(cancellationToken);
+        while (await files.ReadAsync(cancellationToken))
+        {
+            DurableFile.Write(
+                Path.Combine(directory, Path.GetFileName(files.GetString(0))), (byte[])files.GetValue(1), ServerInstance.PrivateFile, server.Owner);
+        }
+    }
+
+    [LoggerMessage(2510, LogLevel.Information, "Restoring backup {Label} instead of taking a base backup")]
+    private static partial void LogRestoring(ILogger logger, string label);
+
+    [LoggerMessage(2511, LogLevel.Warning, "Taking a base backup, because the backup repository cannot be used: {Error}")]
+    private static partial void LogUnusable(ILogger logger, string error);
+}

@@ -1,0 +1,105 @@
+using System.CommandLine;
+using System.Globalization;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary><c>pgcluster backups</c>.</summary>
+internal static class BackupCommand
+{
+    /// <summary>Prints progress to standard error.</summary>
+    public static IProgress<string> Progress { get; } = new ErrorLines();
+
+    public static Command Create() => new Command("backups", "Lists, takes and tests backups.") { CreateRanges(), CreateNew(), CreateTest() }
+        .Also("backup").WithList("Lists the backups, oldest first.", async (parsed, cancellationToken) =>
+        {
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var (backups, _, gaps) = await cluster.GetBackupsAsync(cancellationToken);
+            Show(parsed, backups);
+            return Warn(gaps);
+        });
+
+    private static Command CreateRanges()
+    {
+        var command = new Command("ranges", "Lists the periods for which the repository has a backup and all WAL.");
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var (_, ranges, gaps) = await cluster.GetBackupsAsync(cancellationToken);
+            Output.Rows(
+                parsed, ranges, OutputJson.Indented.RestorableRanges, ["Timeline", "Current", "From", "To", "MissingSegment"],
+                r => [Text(r.Timeline), r.IsCurrent ? "yes" : "no", Text(r.From), Text(r.To), r.MissingSegment ?? ""]);
+            return Warn(gaps);
+        });
+        return command;
+    }
+
+    private static Command CreateNew()
+    {
+        var type = new Option<BackupType>("--type") { Description = "The type of backup. Default: Incremental." };
+        var command = new Command("new", "Takes a backup of the primary.") { type }.WithDryRun();
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            if (DryRun.IsAsked(parsed))
+            {
+                return DryRun.Show(parsed, $"take a backup of type {parsed.GetValue(type)} of cluster {cluster.Name}");
+            }
+
+            Show(parsed, [await cluster.BackUpAsync(parsed.GetValue(type), Progress, cancellationToken)]);
+            return ExitCodes.Done;
+        });
+        return command;
+    }
+
+    private static Command CreateTest()
+    {
+        var label = new Option<string?>("--label") { Description = "The backup to restore. Default: the newest." };
+        var node = new Option<string?>("--node") { Description = "The node on which the temporary server runs. Default: a standby." };
+        var command = new Command("test", "Restores a backup into a temporary server, and runs pg_amcheck.") { label, node };
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var test = await cluster.TestBackupAsync(parsed.GetValue(node), parsed.GetValue(label), null, Progress, cancellationToken);
+            if (parsed.GetValue(ConfigurationOptions.Json))
+            {
+                Output.Json(test, OutputJson.Indented.BackupTestResult);
+            }
+            else
+            {
+                Console.Out.WriteLine(test.Error is { } error
+                    ? $"Failed: {test.Label} on {test.Node}: {error}"
+                    : string.Create(CultureInfo.InvariantCulture, $"Passed: {test.Label} was recovered on {test.Node} in {test.RecoverySeconds:0.0} s."));
+            }
+
+            return test.Passed ? ExitCodes.Done : ExitCodes.Failed;
+        });
+        return command;
+    }
+
+    private static void Show(ParseResult parsed, IReadOnlyList<ClusterBackup> backups) => Output.Rows(
+        parsed, backups, OutputJson.Indented.Backups, ["Label", "Type", "FinishedAt", "RestorableUntil", "Timeline", "DatabaseMiB", "StoredMiB"],
+        b =>
+        [
+            b.Label, b.Type.ToString(), Text(b.FinishedAt), b.RestorableUntil is { } until ? Text(until) : "not restorable", Text(b.Timeline),
+            Text(b.DatabaseBytes >> 20), Text(b.StoredBytes >> 20),
+        ]);
+
+    private static int Warn(IReadOnlyList<string> gaps)
+    {
+        foreach (var gap in gaps)
+        {
+            Console.Error.WriteLine($"warning: {gap}");
+        }
+
+        return ExitCodes.Done;
+    }
+
+    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    private static string Text(DateTimeOffset time) => time.ToString("u", CultureInfo.InvariantCulture);
+
+    private sealed class ErrorLines : IProgress<string>
+    {
+        public void Report(string value) => Console.Error.WriteLine(value);
+    }
+}

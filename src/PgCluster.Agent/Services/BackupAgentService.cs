@@ -1,0 +1,42 @@
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Grpc.Core;
+using PgCluster.Adapters.Peers;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+using PgCluster.Protos.V1;
+
+namespace PgCluster.Agent.Services;
+
+/// <summary>Serves the requests about restores.</summary>
+internal sealed class BackupAgentService(IBackupAgent agent) : BackupAgent.BackupAgentBase
+{
+    public override async Task<BackupResponse> SurveyBackups(SurveyBackupsRequest request, ServerCallContext context) =>
+        Respond(await agent.SurveyAsync(context.CancellationToken), EngineJson.Default.BackupSurvey);
+
+    public override async Task<BackupResponse> StartRecovery(StartRecoveryRequest request, ServerCallContext context)
+    {
+        var order = EngineJson.Read(request.OrderJson, EngineJson.Default.RecoveryOrder)
+            ?? throw new PgClusterException(Reason.InvalidArgument, "could not parse the request for a recovery");
+        await agent.StartRecoveryAsync(order, context.CancellationToken);
+        return new();
+    }
+
+    public override async Task<BackupResponse> GetRecovery(GetRecoveryRequest request, ServerCallContext context) =>
+        await agent.GetRecoveryAsync(context.CancellationToken) is { } state ? Respond(state, EngineJson.Default.RecoveryState) : new();
+
+    public override async Task<BackupResponse> DiscardRecovery(DiscardRecoveryRequest request, ServerCallContext context)
+    {
+        await agent.DiscardRecoveryAsync(request.Id, request.TestError.Length > 0 ? request.TestError : null, context.CancellationToken);
+        return new();
+    }
+
+    public override async Task<BackupResponse> ReplaceCluster(ReplaceClusterRequest request, ServerCallContext context) => Respond(
+        await agent.ReplaceClusterAsync(PeerMessages.FromWire(request.Operation), request.Id, context.CancellationToken),
+        EngineJson.Default.RestoreRecord);
+
+    public override async Task<CompleteRestoreResponse> CompleteRestore(CompleteRestoreRequest request, ServerCallContext context) =>
+        new() { Removed = { await agent.CompleteRestoreAsync(context.CancellationToken) } };
+
+    private static BackupResponse Respond<T>(T value, JsonTypeInfo<T> type) => new() { Json = JsonSerializer.Serialize(value, type) };
+}

@@ -1,0 +1,29 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Returns the cluster's backups, or the periods that can be restored.</summary>
+[Cmdlet(VerbsCommon.Get, "PgBackup")]
+[OutputType(typeof(ClusterBackup), typeof(RestorableRange))]
+public sealed class GetPgBackupCommand : ClusterCmdlet
+{
+    /// <summary>Returns the periods for which the repository has a backup and all WAL, instead of the backups.</summary>
+    [Parameter]
+    public SwitchParameter Range { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var (backups, ranges, gaps) = await Cluster.GetBackupsAsync(cancellationToken);
+        foreach (var gap in gaps)
+        {
+            pipeline.Warning(gap);
+        }
+
+        foreach (var item in Range ? ranges : (IEnumerable<object>)backups)
+        {
+            await pipeline.WriteAsync(item);
+        }
+    }
+}

@@ -1,0 +1,75 @@
+using System.Globalization;
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Restores the cluster, or a read-only side server, to a point in time.</summary>
+[Cmdlet(VerbsData.Restore, "PgCluster", SupportsShouldProcess = true)]
+[OutputType(typeof(OperationReport), typeof(RestorePlan), typeof(RestoredServer))]
+public sealed class RestorePgClusterCommand : ClusterCmdlet
+{
+    /// <summary>
+    /// The target: a time such as <c>14:03</c> or <c>2026-03-01 14:03:22+01</c>, a <c>DateTime</c>, a WAL position, or <c>latest</c>. A
+    /// time without a zone is in the time zone of this machine. Commits at or after the target are not restored.
+    /// </summary>
+    [Parameter(Position = 0)]
+    [ValidateNotNullOrEmpty]
+    public object? To { get; set; }
+
+    /// <summary>The name that was passed to <c>pg_create_restore_point</c>. Specify it instead of <c>To</c>.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? RestorePoint { get; set; }
+
+    /// <summary>An abandoned timeline to restore, as <c>Get-PgBackup -Range</c> lists it. The default is the current timeline.</summary>
+    [Parameter]
+    [ValidateRange(1, int.MaxValue)]
+    public int? Timeline { get; set; }
+
+    /// <summary>The backup to start from. The default is the newest one before the target, or the oldest one for a restore point.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Label { get; set; }
+
+    /// <summary>
+    /// Leaves the cluster as it is, and returns a read-only server with the restored data. A later call with the same target and without
+    /// this switch lets that server replace the cluster.
+    /// </summary>
+    [Parameter]
+    public SwitchParameter SideServer { get; set; }
+
+    /// <inheritdoc cref="MembershipCmdlet.Reason"/>
+    [Parameter]
+    [ValidateNotNull]
+    public string Reason { get; set; } = "";
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var request = new RestoreRequest
+        {
+            To = (To is PSObject wrapped ? wrapped.BaseObject : To) switch
+            {
+                DateTime time => time.ToString("o", CultureInfo.InvariantCulture),
+                DateTimeOffset time => time.ToString("o", CultureInfo.InvariantCulture),
+                var other => other?.ToString(),
+            },
+            RestorePoint = RestorePoint,
+            Timeline = Timeline,
+            Label = Label,
+            SideServer = SideServer,
+            Why = Reason,
+            Actor = Caller.Name,
+        };
+        var restore = await Cluster.PrepareAsync(request, new TextProgress(pipeline, "Recovery"), cancellationToken);
+        await new OperationPrompt(pipeline, restore, $"Restore of {Session.Cluster}")
+        {
+            Change = restore.Change,
+            IsSevere = !SideServer,
+            Preview = [restore.Details],
+            Result = report => SideServer && report.Outcome == OperationOutcome.Succeeded ? restore.Server! : report,
+            Summary = restore.Summarize,
+        }.RunAsync(cancellationToken);
+    }
+}

@@ -1,0 +1,87 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Proves a backup by restoring it into a temporary server and running <c>pg_amcheck</c>.</summary>
+[Cmdlet(VerbsDiagnostic.Test, "PgBackup")]
+[OutputType(typeof(BackupTestResult))]
+public sealed class TestPgBackupCommand : ClusterCmdlet
+{
+    private const string RunScript = """
+        param($Script, $Server)
+        $ErrorActionPreference = 'Stop'
+        $global:LASTEXITCODE = 0
+        $output = $Server | ForEach-Object { & $Script $Server }
+        if ($LASTEXITCODE) { throw "a program exited with code $LASTEXITCODE" }
+        if ($output | Where-Object { $_ -is [bool] -and -not $_ }) { throw 'the script block returned $false' }
+        """;
+
+    private const string RunPester = """
+        param($Path, $Server)
+        $run = Invoke-Pester -Container (New-PesterContainer -Path $Path -Data @{ Server = $Server }) -PassThru -Output None -ErrorAction Stop
+        if ($run.Result -ne 'Passed' -or -not $run.PassedCount) {
+            throw "$($run.PassedCount) of $($run.TotalCount) Pester tests passed: $($run.Failed.ExpandedPath -join ', ')"
+        }
+        """;
+
+    /// <summary>The backup to restore. The default is the newest one.</summary>
+    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [ValidateNotNullOrEmpty]
+    public string? Label { get; set; }
+
+    /// <summary>The node on which the temporary server runs. The default is a standby.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string? Node { get; set; }
+
+    /// <summary>
+    /// Your own checks. The script block receives the temporary server, with its <c>Host</c> and <c>Port</c>. The test fails if the script
+    /// block throws, returns <c>$false</c>, or runs a program that fails last.
+    /// </summary>
+    [Parameter]
+    [ValidateNotNull]
+    public ScriptBlock? ScriptBlock { get; set; }
+
+    /// <summary>A Pester file with your own checks. It receives the temporary server as the parameter <c>Server</c>.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? PesterPath { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var file = PesterPath is null ? null : await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(PesterPath));
+        if (file is not null && !Path.Exists(file))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"the Pester file {file} does not exist") { Target = file };
+        }
+
+        var result = await Cluster.TestBackupAsync(
+            Node, Label, ScriptBlock is null && file is null ? null : CheckAsync, new TextProgress(pipeline, $"Test restore of {Session.Cluster}"),
+            cancellationToken);
+        await pipeline.WriteAsync(result);
+        if (result.Error is { } error)
+        {
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(
+                new PgClusterException(Reason.RestoreFailed, $"the test restore of {result.Label} failed: {error}") { Target = result.Label }));
+        }
+
+        async Task<string?> CheckAsync(RestoredServer server) =>
+            await InvokeAsync(RunScript, ScriptBlock, server) ?? await InvokeAsync(RunPester, file, server);
+
+        Task<string?> InvokeAsync(string script, object? argument, RestoredServer server) => pipeline.AskAsync(_ =>
+        {
+            try
+            {
+                (argument is null ? null : System.Management.Automation.ScriptBlock.Create(script))?.Invoke(argument, server);
+                return null;
+            }
+            catch (RuntimeException e) when (e is not PipelineStoppedException)
+            {
+                return (string?)e.Message;
+            }
+        });
+    }
+}

@@ -1,0 +1,104 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// Keeps the node ready to archive, and runs the backups and test restores that are due. It is independent of the main loop and takes no
+/// lock, so no backup can delay a failover.
+/// </summary>
+internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery)
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
+
+    private readonly LeaderBackups _leader = new(node);
+    private (int Postmaster, long At) _checked;
+    private long _testStartedAt;
+    private string? _logged;
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (node.Config.Backup.IsEnabled)
+            {
+                await Task.Delay(node.Time.AlignToTick(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
+                await TryRoundAsync(cancellationToken);
+            }
+        }
+        finally
+        {
+            await recovery.CloseAsync();
+        }
+    }
+
+    private async Task TryRoundAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (node is { WaitsFor: null, Jobs.Current: null, Cluster: { } cluster, Status: { State: NodeState.Running } server }
+                && !server.Restoring && !cluster.IsForeign(server.SystemIdentifier) && node.Restore?.Replaces(server) != true)
+            {
+                await RoundAsync(server, cancellationToken);
+                _logged = null;
+            }
+        }
+#pragma warning disable CA1031 // This loop must survive any error, or no backup would be taken again.
+        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+#pragma warning restore CA1031
+        {
+            if (Interlocked.Exchange(ref _logged, e.Message) != e.Message)
+            {
+                LogFailed(node.Logger, e.Message);
+            }
+        }
+    }
+
+    private async Task RoundAsync(PostgresStatus server, CancellationToken cancellationToken)
+    {
+        var records = await BackupRecords.ReadAsync(node.Store, cancellationToken);
+        var interval = node.BackupState.Problem is null ? BackupHealth.SurveyInterval : RetryInterval;
+        if (_checked.Postmaster != server.PostmasterPid || node.Time.GetElapsedTime(_checked.At) > interval
+            || (records.Request is not null && server.Role == NodeRole.Primary))
+        {
+            await recovery.RemoveLeftoversAsync(cancellationToken);
+            var problem = await FindProblemAsync(server, records.Status, cancellationToken);
+            node.UpdateBackupState(state => state with { Problem = problem });
+            _checked = (server.PostmasterPid, node.Time.GetTimestamp());
+        }
+
+        if (server.Role == NodeRole.Primary && node.Lease.IsHeld)
+        {
+            await _leader.RunAsync(server, records, cancellationToken);
+        }
+
+        if (BackupSchedule.IsTestDue(node.Config.Backup, records, node.Time.GetUtcNow()) && recovery.IsIdle
+            && (_testStartedAt == 0 || node.Time.GetElapsedTime(_testStartedAt) > RetryInterval)
+            && BackupSchedule.TesterOf(await node.Store.GetReportsAsync(cancellationToken)) == node.Self.Name)
+        {
+            _testStartedAt = node.Time.GetTimestamp();
+            await recovery.StartAsync(new(Guid.NewGuid().ToString("n"), RecoveryPurposes.ScheduledTest), cancellationToken);
+        }
+    }
+
+    /// <summary>A standby also reads the repository, because it must be able to archive after its promotion.</summary>
+    private async Task<string?> FindProblemAsync(PostgresStatus server, BackupStatus? status, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await node.Backups.Repository.ConfigureServerAsync(cancellationToken)
+                ?? (server.Role == NodeRole.Standby && status?.Newest is not null
+                    && await node.Backups.Repository.ReadAsync(cancellationToken) is { Backups.Count: 0 }
+                    ? "its repository lacks the backups that the leader sees; all nodes must share one repository"
+                    : null);
+        }
+        catch (PgClusterException e)
+        {
+            return e.Message;
+        }
+    }
+
+    [LoggerMessage(2500, LogLevel.Warning, "Could not run the backup schedule: {Error}")]
+    private static partial void LogFailed(ILogger logger, string error);
+}

@@ -1,0 +1,155 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>The leader's duties: it creates the stanza, takes the backups, and publishes the state of the repository.</summary>
+internal sealed partial class LeaderBackups(NodeContext node)
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
+
+    private (BackupSurvey? Survey, string? Term, long At) _last;
+
+    public async Task RunAsync(PostgresStatus server, BackupRecords records, CancellationToken cancellationToken)
+    {
+        var (term, request) = (node.Lease.Term, records.Request);
+        var interval = records.Status is { Error: null, Gaps: null or [] } ? BackupHealth.SurveyInterval : RetryInterval;
+        if (request is null && Due(records.Status) is null && _last.Term == term && node.Time.GetElapsedTime(_last.At) < interval)
+        {
+            return;
+        }
+
+        using var leading = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, node.Lease.Token);
+        var status = await SurveyAsync(server, records.Status, request is not null, leading.Token);
+        var isTaken = request is not null && _last.Survey?.Backups.Any(backup => backup.RequestId == request.Id) == true;
+        if (!isTaken && (request?.Type ?? Due(status)) is { } type)
+        {
+            await PublishAsync(status, null, leading.Token);
+            var error = status.Error ?? node.BackupState.Problem ?? await BackUpAsync(type, request, leading.Token);
+            if (error is not null && !await StillServesAsync(server, leading.Token))
+            {
+                // The request stays, and the next leader takes the backup.
+                return;
+            }
+
+            status = error is null
+                ? await SurveyAsync(server, status, isRequested: false, leading.Token) with { Failure = null }
+                : status with { Failure = new(node.Time.GetUtcNow(), error, request?.Id) };
+        }
+
+        await PublishAsync(status, request, leading.Token);
+    }
+
+    private BackupType? Due(BackupStatus? status) => _last.Survey is { } survey && status?.Error is null && node.BackupState.Problem is null
+        ? BackupSchedule.DueBackup(node.Config.Backup, survey, status?.Failure, node.Time.GetUtcNow())
+        : null;
+
+    /// <param name="isRequested">True when an operator has asked for a backup, which permits a new stanza in place of a lost one.</param>
+    private async Task<BackupStatus> SurveyAsync(
+        PostgresStatus server, BackupStatus? before, bool isRequested, CancellationToken cancellationToken)
+    {
+        _last = (null, node.Lease.Term, node.Time.GetTimestamp());
+        try
+        {
+            var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+            var isUpgrade = survey.SystemIdentifier is not null && survey.MajorVersion < PostgresVersions.MajorOf(server.ServerVersion);
+            if (isUpgrade || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
+            {
+                await node.Backups.Repository.CreateStanzaAsync(isUpgrade, cancellationToken);
+                survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+            }
+
+            _last.Survey = survey;
+            return BackupHealth.Surveyed(before, survey, server.SystemIdentifier, node.Time.GetUtcNow());
+        }
+        catch (PgClusterException e)
+        {
+            return (before ?? new(default)) with { SurveyedAt = node.Time.GetUtcNow(), Error = e.Message };
+        }
+    }
+
+    /// <summary>Returns the error; null when the backup succeeded.</summary>
+    private async Task<string?> BackUpAsync(BackupType type, BackupRequest? request, CancellationToken cancellationToken)
+    {
+        using var wanted = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var watching = WatchAsync(request, wanted);
+        try
+        {
+            LogStarted(node.Logger, type);
+            Report(0);
+            await node.Backups.Repository.BackUpAsync(type, request?.Id, percent => Report(percent), wanted.Token);
+            LogFinished(node.Logger, type);
+            return null;
+        }
+        catch (PgClusterException e)
+        {
+            LogFailed(node.Logger, type, e.Message);
+            return e.Message;
+        }
+        finally
+        {
+            await wanted.CancelAsync();
+            await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Report(null);
+        }
+
+        void Report(int? percent) => node.UpdateBackupState(state => state with { Percent = percent });
+    }
+
+    /// <summary>Cancels a backup whose request was withdrawn. Keeps the status current, because a backup may take hours.</summary>
+    private async Task WatchAsync(BackupRequest? request, CancellationTokenSource wanted)
+    {
+        while (true)
+        {
+            await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, wanted.Token);
+            try
+            {
+                var records = await BackupRecords.ReadAsync(node.Store, wanted.Token);
+                if (request is not null && records.Request?.Id != request.Id)
+                {
+                    await wanted.CancelAsync();
+                }
+                else if (node.Time.GetElapsedTime(_last.At) > BackupHealth.SurveyInterval)
+                {
+                    await PublishAsync(await SurveyAsync(node.Status!, records.Status, false, wanted.Token), null, wanted.Token);
+                }
+            }
+            catch (PgClusterException)
+            {
+                // A backup does not need etcd.
+            }
+        }
+    }
+
+    /// <summary>False when the backup failed because the server stopped. The main loop needs a moment to notice that.</summary>
+    private async Task<bool> StillServesAsync(PostgresStatus server, CancellationToken cancellationToken)
+    {
+        await Task.Delay(node.Config.Agent.ProbeInterval * 2, node.Time, cancellationToken);
+        return node.Status is { State: NodeState.Running } now && now.PostmasterPid == server.PostmasterPid;
+    }
+
+    /// <param name="answered">The request to delete; null for none.</param>
+    private async Task PublishAsync(BackupStatus status, BackupRequest? answered, CancellationToken cancellationToken)
+    {
+        if (node.Lease.Holding is { } holding)
+        {
+            await node.Store.CommitAsync([holding], [new StoreOperation.Put(StoreKeys.BackupStatus, status.ToJson())], cancellationToken);
+            if (answered is not null)
+            {
+                await node.Store.CommitAsync(
+                    [holding, new StoreCondition.ValueIs(StoreKeys.BackupRequest, answered.ToJson())],
+                    [new StoreOperation.Delete(StoreKeys.BackupRequest)], cancellationToken);
+            }
+        }
+    }
+
+    [LoggerMessage(2501, LogLevel.Information, "Starting a backup of type {Type}")]
+    private static partial void LogStarted(ILogger logger, BackupType type);
+
+    [LoggerMessage(2502, LogLevel.Information, "The backup of type {Type} is complete")]
+    private static partial void LogFinished(ILogger logger, BackupType type);
+
+    [LoggerMessage(2503, LogLevel.Error, "The backup of type {Type} failed: {Error}")]
+    private static partial void LogFailed(ILogger logger, BackupType type, string error);
+}

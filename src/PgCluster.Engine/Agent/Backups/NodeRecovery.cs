@@ -1,0 +1,223 @@
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// Runs one recovery into a temporary server at a time. A recovery does not touch the node's own server, and ends with the agent.
+/// </summary>
+#pragma warning disable CA1001 // Its semaphore and token source have no handle or timer.
+internal sealed partial class NodeRecovery(NodeContext node)
+#pragma warning restore CA1001
+{
+    private readonly SemaphoreSlim _gate = new(1, 1);
+    private CancellationTokenSource _cancel = new();
+    private Task _running = Task.CompletedTask;
+    private volatile RecoveryState? _state;
+    private IRestoredCopy? _copy;
+    private bool _isClosed;
+    private bool _hasRemovedLeftovers;
+
+    public RecoveryState? State => _state;
+
+    public bool IsIdle => _state is null or { Progress: null, Server: null };
+
+    public Task StartAsync(RecoveryOrder order, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
+    {
+        var busy = _isClosed ? "is stopping"
+            : node.Jobs.Current is { Info.Kind: JobKinds.Restore } job ? $"is busy with a {job.Info}"
+            : !IsIdle && _state!.Order.Purpose != RecoveryPurposes.ScheduledTest ? $"has an unfinished {_state.Order.Purpose}"
+            : null;
+        if (busy is not null)
+        {
+            throw new PgClusterException(Reason.LockHeld, $"the agent of {node.Self.Name} {busy}")
+            {
+                Target = node.Self.Name, Remedy = "wait for it, or run Complete-PgClusterRestore to cancel it and remove its server",
+            };
+        }
+
+        await EndAsync();
+        (_state, _cancel, _hasRemovedLeftovers) = (new(order, "reading the repository"), new(), true);
+        _running = Task.Run(() => RunAsync(order, _cancel.Token), CancellationToken.None);
+    }, cancellationToken);
+
+    /// <inheritdoc cref="IBackupAgent.DiscardRecoveryAsync"/>
+    public Task DiscardAsync(string id, string? testError, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
+    {
+        if (_state?.Order.Id == id)
+        {
+            await EndAsync();
+            if (testError is not null && _state.Test is { } test)
+            {
+                await RecordAsync(test with { Error = testError }, cancellationToken);
+            }
+        }
+    }, cancellationToken);
+
+    /// <summary>Passes the side server of a restore to <paramref name="use"/>, and disposes it afterwards.</summary>
+    public Task ConsumeAsync(string id, Func<IRestoredCopy, Task> use, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
+    {
+        if (_state is not { Server: not null, Order.Purpose: RecoveryPurposes.Restore } state || state.Order.Id != id)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} no longer has the restored server");
+        }
+
+        try
+        {
+            await use(_copy!);
+        }
+        finally
+        {
+            await EndAsync();
+        }
+    }, cancellationToken);
+
+    /// <summary>Call it only while the node's own server runs with current data, so that no restore still needs the copy.</summary>
+    public Task RemoveLeftoversAsync(CancellationToken cancellationToken) => _hasRemovedLeftovers ? Task.CompletedTask : ExclusivelyAsync(async () =>
+    {
+        if (!_hasRemovedLeftovers)
+        {
+            await node.Backups.Restore.RemoveCopyAsync(cancellationToken);
+            _hasRemovedLeftovers = true;
+        }
+    }, cancellationToken);
+
+    /// <summary>A timeline above all that the cluster has had.</summary>
+    public int NextTimeline(ClusterState state) =>
+        LastLeader.NextTimeline(Math.Max(node.Status?.Timeline ?? 0, state.Restore?.Timeline ?? 0), state.LastLeader);
+
+    public Task CloseAsync() => ExclusivelyAsync(() =>
+    {
+        _isClosed = true;
+        return EndAsync();
+    }, CancellationToken.None);
+
+    private async Task RunAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await (order.Purpose switch
+            {
+                RecoveryPurposes.Restore => RestoreAsync(order, cancellationToken),
+                RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest => TestAsync(order, cancellationToken),
+                _ => throw new PgClusterException(Reason.NotSupportedHere, $"the agent of {node.Self.Name} is too old for a {order.Purpose}"),
+            });
+            node.UpdateBackupState(state => state with { SideServerPort = _copy?.Server.Port });
+            _state = _state! with { Progress = null, Server = _copy?.Server };
+        }
+#pragma warning disable CA1031 // Any error must end the recovery, or its caller would wait forever.
+        catch (Exception e)
+#pragma warning restore CA1031
+        {
+            var error = e as PgClusterException ?? (e is OperationCanceledException
+                ? new(Reason.Cancelled, $"the {order.Purpose} was cancelled")
+                : new(Reason.RestoreFailed, $"the {order.Purpose} on {node.Self.Name} failed: {e.Message}"));
+            LogFailed(node.Logger, order.Purpose, error.Message);
+            _state = _state! with { Progress = null, Error = error.Message, ErrorReason = error.Reason, Remedy = error.Remedy };
+        }
+    }
+
+    private async Task RestoreAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+        if (survey.IsLive && BackupChoice.For(order, survey).Range is { IsCurrent: true, MissingSegment: null })
+        {
+            try
+            {
+                Report("archiving the current WAL segment");
+                await node.Backups.Repository.ArchiveCurrentWalAsync(cancellationToken);
+                await node.ProbeAsync(cancellationToken);
+                survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+            }
+            catch (PgClusterException) when (order is not { Time: null, Lsn: null, RestorePoint: null })
+            {
+                // The archive may have the target already. If not, the recovery fails.
+            }
+        }
+
+        _copy = await node.Backups.Restore.RecoverAsync(order, BackupChoice.For(order, survey), Report, cancellationToken);
+        try
+        {
+            var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+            await _copy.PromoteAsync(Math.Max(survey.NewestTimeline + 1, NextTimeline(state)), cancellationToken);
+        }
+        catch
+        {
+            await DisposeCopyAsync();
+            throw;
+        }
+    }
+
+    private async Task TestAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+        var choice = BackupChoice.For(order, survey);
+        var (startedAt, began) = node.History.Now;
+        var result = new BackupTestResult { Label = choice.Backup.Label, Node = node.Self.Name, StartedAt = startedAt, Bytes = choice.Bytes };
+        try
+        {
+            _copy = await node.Backups.Restore.RecoverAsync(order, choice, Report, cancellationToken);
+            result = result with { RecoveredLsn = _copy.Server.RecoveredLsn, RecoverySeconds = node.Time.GetElapsedTime(began).TotalSeconds };
+            Report("running pg_amcheck");
+            await _copy.CheckAsync(cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            LogFailed(node.Logger, order.Purpose, e.Message);
+            result = result with { Error = e.Message };
+        }
+
+        if (!result.Passed || order.Purpose != RecoveryPurposes.ScriptedTest)
+        {
+            await DisposeCopyAsync();
+        }
+
+        // An old backup that passes says nothing about the one that a restore would use.
+        _state = _state! with { Test = result };
+        if (!result.Passed || order.Label is null || order.Label == survey.Backups[^1].Label)
+        {
+            await RecordAsync(result, cancellationToken);
+        }
+    }
+
+    private Task<long> RecordAsync(BackupTestResult result, CancellationToken cancellationToken) => node.Store.PutAsync(
+        StoreKeys.BackupTest, JsonSerializer.Serialize(result, EngineJson.Default.BackupTestResult), null, cancellationToken);
+
+    private void Report(string progress) => _state = _state! with { Progress = progress };
+
+    private async Task EndAsync()
+    {
+        await _cancel.CancelAsync();
+        await _running;
+        _state = _state is null ? null : _state with { Server = null };
+        await DisposeCopyAsync();
+    }
+
+    private async Task DisposeCopyAsync()
+    {
+        node.UpdateBackupState(state => state with { SideServerPort = null });
+        if (Interlocked.Exchange(ref _copy, null) is { } copy)
+        {
+            await copy.DisposeAsync();
+        }
+    }
+
+    private async Task ExclusivelyAsync(Func<Task> work, CancellationToken cancellationToken)
+    {
+        await _gate.WaitAsync(cancellationToken);
+        try
+        {
+            await work();
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
+    [LoggerMessage(2504, LogLevel.Error, "The {Purpose} failed: {Error}")]
+    private static partial void LogFailed(ILogger logger, string purpose, string error);
+}

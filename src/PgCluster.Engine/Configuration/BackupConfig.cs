@@ -1,0 +1,140 @@
+using System.Globalization;
+using static PgCluster.Engine.Configuration.ConfigKinds;
+
+namespace PgCluster.Engine.Configuration;
+
+/// <summary>The backup repository and the schedule.</summary>
+internal sealed record BackupConfig
+{
+    private const string S3Scheme = "s3://";
+
+    private static readonly TimeSpan ShortestInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LongestInterval = TimeSpan.FromDays(366);
+
+    /// <summary>A directory, or s3://BUCKET/PREFIX; empty for none.</summary>
+    public string Repository { get; init; } = "";
+
+    /// <summary>An existing pgBackRest configuration, which the agents use instead of writing one.</summary>
+    public string ConfigFile { get; init; } = "";
+
+    /// <summary>Empty for the name of the cluster.</summary>
+    public string Stanza { get; init; } = "";
+
+    public string PassphraseFile { get; init; } = "";
+
+    public string S3Endpoint { get; init; } = "";
+
+    public string S3Region { get; init; } = "us-east-1";
+
+    public string S3KeyId { get; init; } = "";
+
+    public string S3SecretFile { get; init; } = "";
+
+    public string S3CaFile { get; init; } = "";
+
+    public int KeepFull { get; init; } = 2;
+
+    public int Processes { get; init; } = 2;
+
+    public TimeSpan FullInterval { get; init; } = TimeSpan.FromDays(7);
+
+    public TimeSpan IncrementalInterval { get; init; } = TimeSpan.FromDays(1);
+
+    public TimeSpan TestInterval { get; init; } = TimeSpan.FromDays(7);
+
+    /// <summary>The time of day in UTC from which the intervals count.</summary>
+    public TimeOnly StartTime { get; init; } = new(1, 0);
+
+    public TimeSpan MaxAge { get; init; } = TimeSpan.FromDays(2);
+
+    public bool IsEnabled => Repository.Length > 0 || ConfigFile.Length > 0;
+
+    /// <summary>The bucket and the absolute path in it; null when the repository is not on S3.</summary>
+    public (string Bucket, string Path)? S3 => Repository.StartsWith(S3Scheme, StringComparison.Ordinal)
+        && Repository[S3Scheme.Length..].Split('/', 2) is var parts ? (parts[0], "/" + parts.ElementAtOrDefault(1)) : null;
+
+    private static TextKind<string> Location => new(
+        "path or URL", "an absolute path, a URL such as \"s3://bucket/prefix\", or an empty string for none",
+        (text, _) => text.TrimEnd('/') is var location
+            && (text.Length == 0 || location.StartsWith('/') || location.StartsWith(S3Scheme, StringComparison.Ordinal))
+            && !location.Replace(S3Scheme, "/", StringComparison.Ordinal).Contains("//", StringComparison.Ordinal) ? new(location) : null,
+        text => text);
+
+    private static TextKind<string> OptionalName => new(
+        Name.Unit, $"{Name.Expected}, or an empty string", (text, _) => text.Length == 0 ? new("") : Name.Parse(text, null), text => text);
+
+    private static TextKind<TimeSpan> Interval => new(
+        "duration", "\"0s\", or a duration with a unit such as \"12h\" or \"7d\", from 10s to 366d",
+        (text, _) => text.Any(char.IsAsciiLetter) && DurationText.TryReadTyped(text) is { } interval
+            && (interval == TimeSpan.Zero || (interval >= ShortestInterval && interval <= LongestInterval)) ? new(interval) : null,
+        interval => interval.Ticks > 0 && interval.Ticks % TimeSpan.TicksPerDay == 0
+            ? string.Create(CultureInfo.InvariantCulture, $"{interval.Days}d")
+            : DurationText.Format(interval));
+
+    private static TextKind<TimeOnly> TimeOfDay => new(
+        "time of day", "a time of day in UTC such as \"02:30\"",
+        (text, _) => TimeOnly.TryParseExact(text, "H:mm", CultureInfo.InvariantCulture, DateTimeStyles.AllowWhiteSpaces, out var time)
+            ? new(time)
+            : null,
+        time => time.ToString("HH:mm", CultureInfo.InvariantCulture));
+
+    internal static ConfigSection Section() => new TableSection<BackupConfig>("backup",
+        "Backups and WAL archiving with pgBackRest. Set backup.repository or backup.config_file to enable them.",
+        c => c.Backup, (c, s) => c with { Backup = s })
+    {
+        { "repository", Location, b => b.Repository, (b, v) => b with { Repository = v },
+            "Directory that all nodes share, or s3://BUCKET/PREFIX. The directory or the bucket must exist." },
+        { "config_file", OptionalPath, b => b.ConfigFile, (b, v) => b with { ConfigFile = v },
+            "Existing pgBackRest configuration to use instead of backup.repository. It also defines encryption and retention." },
+        { "stanza", OptionalName, b => b.Stanza, (b, v) => b with { Stanza = v }, "Name of the stanza. Empty for cluster.name." },
+        { "passphrase_file", OptionalPath, b => b.PassphraseFile, (b, v) => b with { PassphraseFile = v },
+            "File that contains the passphrase with which the repository is encrypted. Empty for no encryption." },
+        { "s3_endpoint", Text, b => b.S3Endpoint, (b, v) => b with { S3Endpoint = v },
+            "Host of the S3 service, with an optional port. It is contacted with HTTPS." },
+        { "s3_region", NonEmptyText, b => b.S3Region, (b, v) => b with { S3Region = v }, "Region of the bucket." },
+        { "s3_key_id", Text, b => b.S3KeyId, (b, v) => b with { S3KeyId = v }, "Id of the access key for the bucket." },
+        { "s3_secret_file", OptionalPath, b => b.S3SecretFile, (b, v) => b with { S3SecretFile = v },
+            "File that contains the secret of backup.s3_key_id." },
+        { "s3_ca_file", OptionalPath, b => b.S3CaFile, (b, v) => b with { S3CaFile = v },
+            "PEM file with the CA that signed the certificate of the S3 service. Empty for the CAs of the system." },
+        { "keep_full", Integer("backups", 1, 9999), b => b.KeepFull, (b, v) => b with { KeepFull = v },
+            "Number of full backups to keep. Older backups and their WAL are removed after each backup." },
+        { "processes", Integer("processes", 1, 64), b => b.Processes, (b, v) => b with { Processes = v },
+            "Number of processes that copy files during a backup or a restore." },
+        { "full_interval", Interval, b => b.FullInterval, (b, v) => b with { FullInterval = v },
+            "Interval between full backups. 0s schedules none." },
+        { "incremental_interval", Interval, b => b.IncrementalInterval, (b, v) => b with { IncrementalInterval = v },
+            "Interval between incremental backups. 0s schedules none." },
+        { "test_interval", Interval, b => b.TestInterval, (b, v) => b with { TestInterval = v },
+            "Interval between test restores of the newest backup. 0s schedules none." },
+        { "start_time", TimeOfDay, b => b.StartTime, (b, v) => b with { StartTime = v },
+            "Time of day in UTC from which the three intervals count." },
+        { "max_age", Interval, b => b.MaxAge, (b, v) => b with { MaxAge = v },
+            "Age of the newest backup at which Test-PgCluster fails. 0s sets no limit." },
+    };
+
+    internal IEnumerable<ConfigViolation> Check(ClusterManager manager)
+    {
+        if (IsEnabled && !manager.Has(ManagerCapability.ServerControl))
+        {
+            yield return new(
+                [Repository.Length > 0 ? "backup.repository" : "backup.config_file", "cluster.manager"],
+                "[backup] requires cluster.manager = \"native\"; schedule pgBackRest with cron or a systemd timer instead");
+        }
+
+        if (ConfigFile.Length > 0 && (Repository.Length > 0 ? "repository" : PassphraseFile.Length > 0 ? "passphrase_file" : null) is { } own)
+        {
+            yield return new(
+                ["backup.config_file", $"backup.{own}"],
+                $"backup.{own} is set together with backup.config_file, which defines the repository; remove one of them");
+        }
+
+        foreach (var (name, value) in new[] { ("s3_endpoint", S3Endpoint), ("s3_key_id", S3KeyId), ("s3_secret_file", S3SecretFile) })
+        {
+            if (S3 is not null && value.Length == 0)
+            {
+                yield return new(["backup.repository", $"backup.{name}"], $"backup.repository is on S3, so backup.{name} must be set");
+            }
+        }
+    }
+}

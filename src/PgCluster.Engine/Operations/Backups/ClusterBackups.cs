@@ -1,0 +1,137 @@
+using System.Globalization;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>The requests about backups that do not change the cluster's data, and therefore need no plan and no cluster lock.</summary>
+internal sealed class ClusterBackups(ClusterScope cluster)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    // A request survives a failover, but its caller does not wait for an operator to repair the cluster.
+    private static readonly TimeSpan LeaderlessLimit = TimeSpan.FromMinutes(5);
+
+    /// <summary>The node that reads the repository and restores the cluster: the leader, else the last leader, else any node.</summary>
+    /// <exception cref="PgClusterException">No agent responds, or none has a repository.</exception>
+    public static NodeObservation NodeOf(ClusterView view) => view.Nodes.Where(node => node.Backup is not null)
+        .OrderBy(node => node.Name != (view.Leader?.Node ?? view.LastLeader?.Node)).FirstOrDefault() ?? throw NoRepository(view);
+
+    public async Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) =>
+        await cluster.Peers.Backups(NodeOf(await ObserveAsync(cancellationToken)).Name).SurveyAsync(cancellationToken);
+
+    /// <summary>Asks the leader for a backup, and waits for it. Cancellation withdraws the request.</summary>
+    public async Task<ClusterBackup> BackUpAsync(BackupType type, IProgress<string>? progress, CancellationToken cancellationToken)
+    {
+        var view = await ObserveAsync(cancellationToken);
+        if (view.Nodes.FirstOrDefault(node => node.Name == view.Leader?.Node) is { Postgres: not null, Backup: null })
+        {
+            throw NoRepository(view);
+        }
+
+        var request = new BackupRequest(NewId(), type);
+        try
+        {
+            var isQueued = false;
+            await WaitAsync(async () => !(isQueued = isQueued || await TryQueueAsync(request, cancellationToken))
+                || (await BackupRecords.ReadAsync(cluster.Store, cancellationToken)).Request?.Id == request.Id, progress, cancellationToken);
+        }
+        catch
+        {
+            await ((Task)cluster.Store.CommitAsync(
+                [new StoreCondition.ValueIs(StoreKeys.BackupRequest, request.ToJson())], [new StoreOperation.Delete(StoreKeys.BackupRequest)],
+                CancellationToken.None)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+
+        var status = (await BackupRecords.ReadAsync(cluster.Store, cancellationToken)).Status;
+        return status?.Failure is { } failure && failure.RequestId == request.Id ? throw Failed(failure.Error)
+            : status?.Newest?.RequestId == request.Id ? status.Newest
+            : (await SurveyAsync(cancellationToken)).Backups.FirstOrDefault(backup => backup.RequestId == request.Id)
+                ?? throw Failed("the request was replaced by a restore of the cluster");
+
+        static PgClusterException Failed(string why) => new(Reason.BackupFailed, $"the backup failed: {why}");
+    }
+
+    /// <summary>Restores a backup into a temporary server, and checks it. A failed test is a result, not an error.</summary>
+    /// <param name="node">Null for a standby.</param>
+    /// <param name="label">Null for the newest backup.</param>
+    /// <param name="check">The caller's own checks, which return their error or null.</param>
+    public async Task<BackupTestResult> TestAsync(
+        string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress, CancellationToken cancellationToken)
+    {
+        node = node is null
+            ? BackupSchedule.TesterOf(await cluster.Store.GetReportsAsync(cancellationToken)) ?? NodeOf(await ObserveAsync(cancellationToken)).Name
+            : cluster.Config.Node(cluster.Config.NodeNamed(node)).Name;
+        var order = new RecoveryOrder(NewId(), check is null ? RecoveryPurposes.Test : RecoveryPurposes.ScriptedTest) { Label = label };
+        return await RecoveryWatch.RunAsync(cluster, node, order, async watch =>
+        {
+            var state = await watch.WaitAsync(progress, cancellationToken);
+            if (state.Server is not { } server)
+            {
+                return state.Test!;
+            }
+
+            var error = await check!(server);
+            await watch.DiscardAsync(error);
+            return state.Test! with { Error = error };
+        }, cancellationToken);
+    }
+
+    /// <summary>Removes the side servers and the replaced data directories of all nodes.</summary>
+    /// <returns>What was removed, and the nodes that could not be asked.</returns>
+    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(CancellationToken cancellationToken)
+    {
+        var view = await ObserveAsync(cancellationToken);
+        NodeOf(view);
+        List<string> removed = [];
+        foreach (var node in view.Nodes.Where(node => node.Backup is not null))
+        {
+            removed.AddRange((await cluster.Peers.Backups(node.Name).CompleteRestoreAsync(cancellationToken)).Select(one => $"{node.Name}: {one}"));
+        }
+
+        return (removed, [.. view.Nodes.Where(node => !node.Answers).Select(node => node.Name)]);
+    }
+
+    private static PgClusterException NoRepository(ClusterView view) => view.Nodes.Any(node => node.Answers)
+        ? new(Reason.InvalidConfiguration, $"the agents of cluster {view.Cluster} have no backup repository")
+        {
+            Remedy = "set backup.repository in the configuration of every node, and reload the agents",
+        }
+        : new(Reason.AgentUnreachable, $"no agent of cluster {view.Cluster} responds");
+
+    private string NewId() => Guid.CreateVersion7(cluster.Time.GetUtcNow()).ToString("n");
+
+    private Task<ClusterView> ObserveAsync(CancellationToken cancellationToken) => new ClusterObserver(cluster).ObserveAsync(cancellationToken);
+
+    /// <summary>False while another request is waiting.</summary>
+    private async Task<bool> TryQueueAsync(BackupRequest request, CancellationToken cancellationToken) =>
+        await cluster.Store.GetAsync(StoreKeys.BackupRequest, cancellationToken) is null && (await cluster.Store.CommitAsync(
+            [new StoreCondition.Absent(StoreKeys.BackupRequest)], [new StoreOperation.Put(StoreKeys.BackupRequest, request.ToJson())],
+            cancellationToken)).Succeeded;
+
+    private async Task WaitAsync(Func<Task<bool>> isPending, IProgress<string>? progress, CancellationToken cancellationToken)
+    {
+        var (shown, servedAt) = (default(string), cluster.Time.GetTimestamp());
+        while (await isPending())
+        {
+            var primary = (await cluster.Store.GetReportsAsync(cancellationToken))
+                .FirstOrDefault(report => report is { Backup: not null, Postgres: { Role: NodeRole.Primary, State: NodeState.Running } });
+            servedAt = primary is null ? servedAt : cluster.Time.GetTimestamp();
+            if (cluster.Time.GetElapsedTime(servedAt) > LeaderlessLimit)
+            {
+                throw new PgClusterException(Reason.NoPrimary, "the backup was not taken: no primary with a backup repository is running");
+            }
+
+            var step = primary?.Backup?.Percent is { } percent
+                ? string.Create(CultureInfo.InvariantCulture, $"{primary.Name}: copying files, {percent}%")
+                : "waiting for the primary";
+            if (step != shown)
+            {
+                progress?.Report(shown = step);
+            }
+
+            await Task.Delay(PollInterval, cluster.Time, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>The checks of the backups in Test-PgCluster. A cluster without a repository gets none.</summary>
+internal static class BackupCheckup
+{
+    // For a repository that responds more slowly, the leader's last survey is used.
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(10);
+
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
+    {
+        if (!cluster.Config.Backup.IsEnabled && view.Nodes.All(node => node.Backup is null))
+        {
+            return [];
+        }
+
+        try
+        {
+            var records = await BackupRecords.ReadAsync(cluster.Store, cancellationToken);
+            records = records with { Status = await RefreshAsync(cluster, view, records.Status, cancellationToken) };
+            return [.. BackupHealth.Check(cluster.Config.Backup, records, cluster.Time.GetUtcNow()), .. OfNodes(view)];
+        }
+        catch (PgClusterException e)
+        {
+            return [new("BackupRepository", CheckStatus.Failed, $"the backups could not be checked: {e.Message}", "restore etcd first", e.Reason)];
+        }
+    }
+
+    private static async Task<BackupStatus?> RefreshAsync(
+        ClusterScope cluster, ClusterView view, BackupStatus? stored, CancellationToken cancellationToken)
+    {
+        if (view.Primary is not { Backup: not null, Postgres: { } server } primary)
+        {
+            return stored;
+        }
+
+        using var limit = new TimeLimit(SurveyTimeout, cluster.Time, cancellationToken);
+        try
+        {
+            var survey = await cluster.Peers.Backups(primary.Name).SurveyAsync(limit.Token);
+            return BackupHealth.Surveyed(stored, survey, server.SystemIdentifier, cluster.Time.GetUtcNow());
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return limit.IsOver ? stored : new(cluster.Time.GetUtcNow()) { Error = e.Message };
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> OfNodes(ClusterView view)
+    {
+        foreach (var node in view.Nodes.Where(node => node.Answers))
+        {
+            if ((node.Backup is null ? "its agent has no backup repository, or is too old" : node.Backup.Problem) is { } problem)
+            {
+                yield return new("BackupNode", CheckStatus.Failed, $"{node.Name} cannot archive to the repository: {problem}",
+                    "every node must be able to archive, because any node may become the primary");
+            }
+
+            if (node.Backup?.SideServerPort is { } port)
+            {
+                yield return new("SideServer", CheckStatus.Warning, $"a restored server is running on {node.Name}, port {port}",
+                    "run Complete-PgClusterRestore when it is no longer needed");
+            }
+        }
+    }
+}

@@ -1,0 +1,26 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Ports;
+
+/// <summary>An agent's part in restores. Backups are requested through etcd, so that a request survives a failover.</summary>
+internal interface IBackupAgent
+{
+    Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken);
+
+    /// <summary>Starts a recovery and returns immediately.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: the agent has another recovery.</exception>
+    Task StartRecoveryAsync(RecoveryOrder order, CancellationToken cancellationToken);
+
+    /// <summary>Null when this agent has run no recovery.</summary>
+    Task<RecoveryState?> GetRecoveryAsync(CancellationToken cancellationToken);
+
+    /// <summary>Cancels a recovery, or stops its server, and removes its files.</summary>
+    /// <param name="testError">The error of the caller's own checks, which is recorded as the result of the test; null for none.</param>
+    Task DiscardRecoveryAsync(string id, string? testError, CancellationToken cancellationToken);
+
+    /// <summary>Promotes the server of a recovery, and records in etcd that it replaces the cluster.</summary>
+    Task<RestoreRecord> ReplaceClusterAsync(OperationToken operation, string id, CancellationToken cancellationToken);
+
+    /// <summary>Removes the side server and the replaced data directories. Describes each.</summary>
+    Task<IReadOnlyList<string>> CompleteRestoreAsync(CancellationToken cancellationToken);
+}

@@ -1,0 +1,29 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Ports;
+
+/// <summary>The backup repository, as the local server uses it. Errors have <see cref="Reason.BackupFailed"/>.</summary>
+internal interface IBackupRepository
+{
+    /// <summary>
+    /// Sets archive_mode, archive_command and restore_command, unless an administrator has set another command. Returns why the running
+    /// server could not archive to the repository; null when it could.
+    /// </summary>
+    Task<string?> ConfigureServerAsync(CancellationToken cancellationToken);
+
+    Task<BackupCatalog> ReadAsync(CancellationToken cancellationToken);
+
+    /// <summary>The history of a timeline in the local pg_wal.</summary>
+    TimelineHistory ReadLocalHistory(int timeline);
+
+    /// <param name="isUpgrade">True to continue an existing stanza after pg_upgrade.</param>
+    Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken);
+
+    /// <summary>Takes a backup of the local primary, and removes the backups that have expired.</summary>
+    /// <param name="requestId">See <see cref="ClusterBackup.RequestId"/>.</param>
+    /// <param name="progress">Receives the percentage of copied bytes.</param>
+    Task BackUpAsync(BackupType type, string? requestId, Action<int> progress, CancellationToken cancellationToken);
+
+    /// <summary>Commits a transaction, and waits until the archive has it. A recovery reaches a time only at a later commit.</summary>
+    Task ArchiveCurrentWalAsync(CancellationToken cancellationToken);
+}

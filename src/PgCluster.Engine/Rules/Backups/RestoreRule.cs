@@ -1,0 +1,58 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>
+/// Decides what an agent does after a restore was recorded in etcd. Each action follows from that record and the disk alone, so the
+/// restore completes without its client, and after any crash.
+/// </summary>
+internal static class RestoreRule
+{
+    private const long ShortReplay = 1L << 30;
+
+    /// <summary>Null when the restore does not concern this server, so that <see cref="NodeRule"/> decides.</summary>
+    public static NodeAction? Decide(NodeSituation s)
+    {
+        if (s.Restore is not { } restore)
+        {
+            return null;
+        }
+
+        var isPending = restore.IsPending(s.LastLeader);
+        var installs = isPending && restore.Node == s.Self;
+
+        // A swap of directories that was cut short leaves no readable data directory.
+        if (s.IsReplaced || (isPending && s.Server.SystemIdentifier is null))
+        {
+            return s.Server.PostmasterPid != 0 || s.HoldsLease ? NodeAction.StopReplaced
+                : installs ? NodeAction.InstallRestore
+                : !isPending && s.LeaderIsPrimary && !s.OperationRuns ? NodeAction.Rejoin
+                : NodeAction.None;
+        }
+
+        return installs && s is { IsForeign: false, Server: { PostmasterPid: 0, Role: NodeRole.Primary } } ? NodeAction.LeadAgain : null;
+    }
+
+    /// <summary>pg_rewind would need all WAL since the restore's target, which a standby rarely still has.</summary>
+    public static RejoinPlan Reinitialize(RejoinSituation situation, RejoinOptions options)
+    {
+        var plan = RejoinRule.Decide(situation, options with { CloneAnyway = true });
+        return plan.Method == RejoinMethod.Clone ? plan with { Why = "the cluster was restored from a backup" } : plan;
+    }
+
+    /// <summary>
+    /// The backup from which a standby of this upstream can be created; null when a base backup is better. A backup of an earlier timeline
+    /// could not be told from data that a restore has replaced.
+    /// </summary>
+    public static ClusterBackup? BackupForStandby(BackupCatalog catalog, RejoinUpstream upstream)
+    {
+        // The upstream may have removed the WAL before its oldest segment, so the archive must reach that far.
+        var range = RestorableRanges.Survey(catalog, upstream.History, null).Ranges.LastOrDefault(one => one.IsCurrent);
+        return catalog.SystemIdentifier == upstream.SystemIdentifier && range is { MissingSegment: null }
+            && Lsn.Parse(range.ToLsn) >= upstream.OldestWal
+            && catalog.Backups.First(one => one.Label == range.Backups[^1]) is var backup && backup.Timeline == upstream.History.Timeline
+            && Lsn.Parse(backup.StopLsn).BytesBehind(upstream.Position) <= Math.Max(backup.DatabaseBytes, ShortReplay)
+            ? backup
+            : null;
+    }
+}

@@ -1,0 +1,60 @@
+using System.Text.Json;
+
+namespace PgCluster.Engine.State;
+
+/// <summary>Value of <c>/backup/status</c>: the leader's last survey of the repository, and the outcome of its last backup.</summary>
+internal sealed record BackupStatus(DateTimeOffset SurveyedAt)
+{
+    /// <summary>Why the repository could not be read, or cannot be used; null when it can.</summary>
+    public string? Error { get; init; }
+
+    public IReadOnlyList<string>? Gaps { get; init; }
+
+    /// <summary>The newest backup that can be restored; null when there is none.</summary>
+    public ClusterBackup? Newest { get; init; }
+
+    /// <summary>When a backup was first seen. From then on, a missing stanza means a missing mount or a lost repository.</summary>
+    public DateTimeOffset? FirstBackupAt { get; init; }
+
+    /// <summary>Null when the last backup succeeded.</summary>
+    public BackupFailure? Failure { get; init; }
+
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.BackupStatus);
+}
+
+/// <param name="RequestId">Null for a scheduled backup.</param>
+internal sealed record BackupFailure(DateTimeOffset At, string Error, string? RequestId);
+
+/// <summary>Value of <c>/backup/request</c>. It outlives a failover, so the next leader takes the backup.</summary>
+internal sealed record BackupRequest(string Id, BackupType Type)
+{
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.BackupRequest);
+}
+
+/// <summary>The keys under <see cref="StoreKeys.Backup"/>, read at one revision.</summary>
+internal sealed record BackupRecords(BackupStatus? Status, BackupRequest? Request, BackupTestResult? Test)
+{
+    public static async Task<BackupRecords> ReadAsync(IClusterStore store, CancellationToken cancellationToken)
+    {
+        var entries = (await store.ListAsync(StoreKeys.Backup, cancellationToken)).Entries;
+        return new(
+            EngineJson.Read(ValueOf(StoreKeys.BackupStatus), EngineJson.Default.BackupStatus),
+            EngineJson.Read(ValueOf(StoreKeys.BackupRequest), EngineJson.Default.BackupRequest),
+            EngineJson.Read(ValueOf(StoreKeys.BackupTest), EngineJson.Default.BackupTestResult));
+
+        string? ValueOf(string key) => entries.FirstOrDefault(entry => entry.Key == key)?.Value;
+    }
+}
+
+/// <summary>A node's part in the backups, in its report.</summary>
+internal sealed record NodeBackupState
+{
+    /// <summary>Why this node could not archive its WAL as the primary; null when it could.</summary>
+    public string? Problem { get; init; }
+
+    /// <summary>The progress of the backup that this node is taking; null when it takes none.</summary>
+    public int? Percent { get; init; }
+
+    /// <summary>The port of a temporary server that waits for an operator; null when there is none.</summary>
+    public int? SideServerPort { get; init; }
+}

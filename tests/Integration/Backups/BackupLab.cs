@@ -1,0 +1,161 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using Npgsql;
+using PgCluster.Client;
+using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Backups;
+
+/// <summary>A cluster with an encrypted repository and no schedule.</summary>
+public class BackupLab : ClusterLab
+{
+    internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+
+    public BackupLab()
+    {
+        Account?.Own(Home);
+        WriteSecret(PassphraseFile, Passphrase);
+    }
+
+    /// <summary>A directory of the servers' user that outlives the cluster.</summary>
+    internal string Home { get; } = Directory.CreateTempSubdirectory("pgcluster-it-backup-").FullName;
+
+    internal string Passphrase { get; } = RandomNumberGenerator.GetHexString(24) + " #='";
+
+    internal string PassphraseFile => Path.Combine(Home, "passphrase");
+
+    /// <summary>Options for the next cluster that <see cref="ClusterLab.InitializeAsync"/> creates.</summary>
+    internal Dictionary<string, string> Options { get; } = [];
+
+    internal string[] Names => [.. Config.Nodes.Select(node => node.Name)];
+
+    internal string Repository => Config.Backup.Repository;
+
+    internal string Archive => Directory.GetDirectories(Directory.GetDirectories(Path.Combine(Repository, "archive")).Single()).Single();
+
+    protected override bool Backup => true;
+
+    protected override Dictionary<string, string> Settings => new(Options.UnionBy(
+        new Dictionary<string, string>
+        {
+            ["synchronous.mode"] = "availability",
+            ["failover.lock_ttl"] = "27s",
+            ["failover.health_check_timeout"] = "8s",
+            ["backup.passphrase_file"] = PassphraseFile,
+            ["backup.full_interval"] = "0s",
+            ["backup.incremental_interval"] = "0s",
+            ["backup.test_interval"] = "0s",
+        },
+        option => option.Key));
+
+    public override async ValueTask DisposeAsync()
+    {
+        await base.DisposeAsync();
+        Directory.Delete(Home, recursive: true);
+        GC.SuppressFinalize(this);
+    }
+
+    /// <summary>Loses every host, and creates a new, empty cluster.</summary>
+    internal async Task LoseAllHostsAsync()
+    {
+        await base.DisposeAsync();
+        await InitializeAsync();
+    }
+
+    internal static void WriteSecret(string file, string secret)
+    {
+        File.WriteAllText(file, secret + "\r\n");
+        File.SetUnixFileMode(file, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        Account?.Own(file);
+    }
+
+    internal string NewDirectory(string name)
+    {
+        var path = Directory.CreateDirectory(Path.Combine(Home, name)).FullName;
+        Account?.Own(path);
+        return path;
+    }
+
+    internal Task<ClusterBackup> BackUpAsync(BackupType type = BackupType.Full) => Cluster.BackUpAsync(type, null, Token);
+
+    internal Task<BackupTestResult> TestAsync(string? label = null) => Cluster.TestBackupAsync(null, label, null, null, Token);
+
+    internal Task<PlannedRestore> PlanAsync(string to, bool sideServer = false) =>
+        Cluster.PrepareAsync(new RestoreRequest { To = to, SideServer = sideServer, Actor = "it@here" }, null, Token);
+
+    internal async Task<PlannedRestore> RestoreAsync(string to, bool sideServer = false)
+    {
+        var restore = await PlanAsync(to, sideServer);
+        await SucceedAsync(restore);
+        return restore;
+    }
+
+    internal static async Task SucceedAsync(IOperation operation)
+    {
+        var report = await operation.RunAsync(null, Token);
+        Assert.True(
+            report.Outcome == OperationOutcome.Succeeded, string.Join("\n", report.Steps.Select(s => $"{s.Name} {s.Phase}: {s.Detail}")));
+    }
+
+    internal async Task FailOverAsync()
+    {
+        await SucceedAsync(await Cluster.PrepareAsync(new FailoverRequest { Actor = "it@here", Why = "test" }, Token));
+        await WaitUntilSoundAsync();
+    }
+
+    /// <summary>The evidence of the failed checks with this name.</summary>
+    internal async Task<string> FailedAsync(string check) => string.Join(
+        "\n", (await Cluster.CheckAsync(Token)).Where(c => c.Name.StartsWith(check, StringComparison.Ordinal) && c.Status == CheckStatus.Failed)
+            .Select(c => c.Evidence));
+
+    /// <summary>The primary's clock, as it prints it. It is more than a second after the end of any earlier backup.</summary>
+    internal async Task<string> NowAsync()
+    {
+        await Task.Delay(TimeSpan.FromSeconds(1.1), Token);
+        return await WriteAsync("SELECT clock_timestamp()::text");
+    }
+
+    internal async Task<string> WriteAsync(string sql) => await AskAsync(PortOf(await PrimaryAsync()), sql);
+
+    /// <summary>Completes a WAL segment, and returns its name when it is archived.</summary>
+    internal async Task<string> ArchiveSegmentAsync()
+    {
+        await WriteAsync("SELECT pg_logical_emit_message(true, 'test', '')");
+        var segment = await WriteAsync("SELECT pg_walfile_name(pg_switch_wal())");
+        await Poll.UntilAsync(
+            $"{segment} is archived",
+            async () => await WriteAsync($"SELECT pg_stat_file('pg_wal/archive_status/{segment}.ready', true) IS NULL") == "True", Patience);
+        return segment;
+    }
+
+    /// <summary>Waits until every node returns this value.</summary>
+    internal Task UntilAllAsync(string sql, string expected) => Poll.UntilAsync(
+        $"'{sql}' returns {expected} on every node",
+        async () =>
+        {
+            try
+            {
+                return (await Task.WhenAll(Names.Select(node => AskAsync(PortOf(node), sql)))).All(value => value == expected);
+            }
+            catch (NpgsqlException)
+            {
+                return false;
+            }
+        },
+        Patience);
+
+    internal Task UntilNoRequestAsync() =>
+        Poll.UntilAsync("the requested backup is taken", async () => await Store.GetAsync(StoreKeys.BackupRequest, Token) is null, Patience);
+
+    internal async Task<string> AskAsync(int port, string sql)
+    {
+        await using var connection = new NpgsqlConnection(string.Create(
+            CultureInfo.InvariantCulture,
+            $"Host=127.0.0.1;Port={port};Passfile={Info.PasswordFile};Username=postgres;Database=app;Pooling=false;Command Timeout=120"));
+        await connection.OpenAsync(Token);
+        await using var command = new NpgsqlCommand(sql, connection);
+        return Convert.ToString(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture) ?? "";
+    }
+}
