@@ -69,6 +69,7 @@ missing() {
     have pgbouncer || printf 'pgbouncer\tPgBouncer, 1.18 or newer\n'
     have etcd || printf 'etcd-server\tetcd, 3.4 or newer\n'
     have etcdctl || printf 'etcd-client\tetcdctl\n'
+    have pgbackrest || printf 'pgbackrest\tpgBackRest, 2.45 or newer\n'
     have setpriv || printf 'util-linux\tsetpriv, which runs PostgreSQL as another user than root\n'
 }
 

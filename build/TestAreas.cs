@@ -11,6 +11,8 @@ static class TestAreas
     {
         ["module/"] = ["Module"],
         ["docs/reference/cmdlets/"] = ["Module"],
+        ["docs/how-to/backups.md"] = ["Backups"],
+        ["docs/how-to/restore.md"] = ["Backups"],
         ["docs/how-to/certificates.md"] = ["Install"],
         ["docs/tutorial/first-cluster.md"] = ["Install"],
         ["docs/how-to/manual-setup.md"] = ["Install"],
@@ -34,6 +36,7 @@ static class TestAreas
         ["src/PgCluster.Core/Postgres/"] = ["Postgres", "Switchover"],
         ["src/PgCluster.Core/Process/"] = ["Process", "Postgres"],
         ["src/PgCluster.Engine/Agent/"] = ["Nodes", "Failover"],
+        ["src/PgCluster.Engine/Agent/Backups/"] = ["Backups"],
         ["src/PgCluster.Engine/Agent/Leadership/"] = ["Leadership", "Election", "Nodes", "Failover"],
         ["src/PgCluster.Engine/Agent/Replication/"] = ["Synchronous", "Roles", "Rejoin", "Nodes"],
         ["src/PgCluster.Engine/Agent/Settings/"] = ["Settings"],
@@ -43,6 +46,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Health/"] = ["Health", "Topology"],
         ["src/PgCluster.Engine/Native/"] = ["Failover", "Health", "Maintenance"],
         ["src/PgCluster.Engine/Operations/"] = ["Operations", "Topology", "Failover"],
+        ["src/PgCluster.Engine/Operations/Backups/"] = ["Backups"],
         ["src/PgCluster.Engine/Operations/Checks/"] = ["Health", "Access", "Archive", "Synchronous", "Readiness"],
         ["src/PgCluster.Engine/Operations/Daemons/"] = ["Daemons", "Upgrade"],
         ["src/PgCluster.Engine/Operations/Failover/"] = ["Failover"],
@@ -56,6 +60,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Rules/"] = ["Nodes", "Failover", "Restart", "Membership", "Measurement", "Topology"],
         ["src/PgCluster.Engine/Rules/Access/"] = ["Access", "Settings"],
         ["src/PgCluster.Engine/Rules/Archive/"] = ["Archive", "Postgres", "Failover"],
+        ["src/PgCluster.Engine/Rules/Backups/"] = ["Backups"],
         ["src/PgCluster.Engine/Rules/Hosts/"] = ["Hosts", "Install"],
         ["src/PgCluster.Engine/Rules/Leadership/"] = ["Leadership", "Election", "Failover"],
         ["src/PgCluster.Engine/Rules/Poolers/"] = ["Pooling", "PgBouncer", "Switchover"],
@@ -64,6 +69,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Rules/Settings/"] = ["Settings"],
         ["src/PgCluster.Engine/Rules/Synchronous/"] = ["Synchronous", "Roles"],
         ["src/PgCluster.Engine/State/"] = ["Etcd", "Nodes", "Maintenance", "Failover"],
+        ["src/PgCluster.Engine/State/Backups/"] = ["Backups"],
         ["src/PgCluster.Engine/State/Leadership/"] = ["Leadership", "Failover"],
         ["src/PgCluster.Engine/State/Membership/"] = ["Membership"],
         ["src/PgCluster.Engine/State/Nodes/"] = ["Nodes", "Postgres", "Failover"],
@@ -84,6 +90,7 @@ static class TestAreas
     static readonly Dictionary<string, (string Area, bool IsQuick)> Pester = new(StringComparer.Ordinal)
     {
         ["AsyncCmdlet"] = ("Module", true),
+        ["Backups"] = ("Backups", false),
         ["Certificates"] = ("Access", true),
         ["Cluster"] = ("Failover", true),
         ["Cmdlets"] = ("Module", true),

@@ -11,7 +11,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 kept=/var/cache/pgcluster-servers
-packages=(postgresql pgbouncer etcd-server etcd-client iproute2 procps tzdata ca-certificates openssl
+packages=(postgresql pgbouncer etcd-server etcd-client pgbackrest iproute2 procps tzdata ca-certificates openssl
     corosync pacemaker pacemaker-cli-utils resource-agents)
 
 die() {

@@ -5,7 +5,7 @@
     Author                 = 'PgCluster contributors'
     CompanyName            = 'PgCluster contributors'
     Copyright              = '(c) PgCluster contributors. Licensed under the Apache License 2.0.'
-    Description            = 'Scriptable high availability for PostgreSQL: automatic failover, planned failovers that pause PgBouncer instead of disconnecting clients, rolling maintenance and online database moves. Works with PostgreSQL 14 or later, PgBouncer and etcd.'
+    Description            = 'Scriptable high availability for PostgreSQL: automatic failover, planned failovers that pause PgBouncer instead of disconnecting clients, backups with point-in-time recovery, rolling maintenance and online database moves. Works with PostgreSQL 14 or later, PgBouncer and etcd.'
     PowerShellVersion      = '7.6'
     CompatiblePSEditions   = @('Core')
 
@@ -17,14 +17,17 @@
 
     CmdletsToExport        = @(
         'Add-PgClusterAccess'
+        'Backup-PgCluster'
         'Compare-PgClusterSetting'
         'Compare-PgDatabase'
+        'Complete-PgClusterRestore'
         'Complete-PgSwitchover'
         'Add-PgClusterNode'
         'Connect-PgCluster'
         'Disconnect-PgCluster'
         'Export-PgClusterReport'
         'Export-PgClusterSetting'
+        'Get-PgBackup'
         'Get-PgCluster'
         'Get-PgClusterAccess'
         'Get-PgClusterHistory'
@@ -34,6 +37,7 @@
         'Get-PgClusterSetting'
         'Get-PgConnectionString'
         'Get-PgDaemon'
+        'Get-PgLostWrite'
         'Get-PgNodeHealth'
         'Get-PgPlayground'
         'Get-PgPooler'
@@ -63,6 +67,7 @@
         'Reset-PgSwitchover'
         'Restart-PgClusterNode'
         'Restart-PgPooler'
+        'Restore-PgCluster'
         'Resume-PgCluster'
         'Resume-PgClusterNode'
         'Resume-PgPooler'
@@ -78,6 +83,7 @@
         'Suspend-PgCluster'
         'Suspend-PgClusterNode'
         'Suspend-PgPooler'
+        'Test-PgBackup'
         'Test-PgCluster'
         'Test-PgDaemonUpgrade'
         'Test-PgDurability'
@@ -97,7 +103,7 @@
 
     PrivateData            = @{
         PSData = @{
-            Tags         = @('PSEdition_Core', 'Linux', 'MacOS', 'Windows', 'PostgreSQL', 'PgBouncer', 'etcd', 'HighAvailability', 'Failover', 'Switchover', 'Migration', 'Cluster')
+            Tags         = @('PSEdition_Core', 'Linux', 'MacOS', 'Windows', 'PostgreSQL', 'PgBouncer', 'etcd', 'HighAvailability', 'Failover', 'Switchover', 'Migration', 'Backup', 'Cluster')
             LicenseUri   = 'https://www.apache.org/licenses/LICENSE-2.0'
             ReleaseNotes = 'See CHANGELOG.md.'
         }

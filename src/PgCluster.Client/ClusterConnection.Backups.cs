@@ -25,6 +25,24 @@ internal sealed partial class ClusterConnection
         string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress, CancellationToken cancellationToken) =>
         await (await BackupsAsync(cancellationToken)).TestAsync(node, label, check, progress, cancellationToken);
 
+    /// <inheritdoc cref="ClusterBackups.FindLostWritesAsync"/>
+    /// <param name="node">Null for the former primary of the last automatic or forced failover.</param>
+    public async Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
+        string? node, IProgress<string>? progress, CancellationToken cancellationToken)
+    {
+        var backups = await BackupsAsync(cancellationToken);
+        node ??= (await GetHistoryAsync(cancellationToken)).FirstOrDefault(MayHaveLostWrites)?.OldPrimary
+            ?? throw new PgClusterException(Reason.InvalidArgument, "the history has no automatic or forced failover")
+            {
+                Remedy = "specify the node that discarded the commits",
+            };
+        return await backups.FindLostWritesAsync(node, progress, cancellationToken);
+
+        static bool MayHaveLostWrites(OperationReport report) =>
+            report is { Kind: OperationKinds.Takeover } or { Kind: OperationKinds.Failover, Forced: true }
+            && report is { OldPrimary: not null, NewPrimary: not null } && report.OldPrimary != report.NewPrimary;
+    }
+
     /// <inheritdoc cref="ClusterBackups.CompleteRestoreAsync"/>
     public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(CancellationToken cancellationToken) =>
         await (await BackupsAsync(cancellationToken)).CompleteRestoreAsync(cancellationToken);

@@ -16,6 +16,18 @@ internal static class CatalogReader
 
     internal static async Task<BackupCatalog> ReadAsync(PgBackRest engine, CancellationToken cancellationToken)
     {
+        try
+        {
+            return await ReadCatalogAsync(engine, cancellationToken);
+        }
+        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        {
+            throw new PgClusterException(Reason.BackupFailed, $"could not parse the output of pgBackRest: {e.Message}", e);
+        }
+    }
+
+    private static async Task<BackupCatalog> ReadCatalogAsync(PgBackRest engine, CancellationToken cancellationToken)
+    {
         var (catalog, archiveId) = ParseInfo(await engine.QueryAsync(["info", "--output=json"], cancellationToken));
         if (archiveId is null)
         {
@@ -78,7 +90,7 @@ internal static class CatalogReader
     internal static async Task<IReadOnlyList<(string Oid, string Location)>> ReadTablespacesAsync(
         PgBackRest engine, string label, CancellationToken cancellationToken)
     {
-        using var info = JsonDocument.Parse(await engine.QueryAsync(["info", "--set=" + label, "--output=json"], cancellationToken));
+        using var info = ParseJson(await engine.QueryAsync(["info", "--set=" + label, "--output=json"], cancellationToken));
         var backup = Stanza(info).GetProperty("backup").EnumerateArray().First(one => one.GetProperty("label").GetString() == label);
         return backup.TryGetProperty("tablespace", out var all) && all.ValueKind == JsonValueKind.Array
             ? [.. all.EnumerateArray().Select(one => (one.GetProperty("oid").ToString(), one.GetProperty("destination").GetString()!))]
@@ -88,7 +100,7 @@ internal static class CatalogReader
     /// <summary>The catalog without its WAL, and the archive's directory. Only the first repository of a stanza is used.</summary>
     internal static (BackupCatalog Catalog, string? ArchiveId) ParseInfo(string json)
     {
-        using var info = JsonDocument.Parse(json);
+        using var info = ParseJson(json);
         var stanza = Stanza(info);
         var systems = stanza.GetProperty("db").EnumerateArray().ToList();
         if (systems.Count == 0)
@@ -112,6 +124,10 @@ internal static class CatalogReader
         bool IsOfSystem(JsonElement item) => item.GetProperty("database").GetProperty("repo-key").GetInt32() == repository
             && item.GetProperty("database").GetProperty("id").GetInt32() == system.GetProperty("id").GetInt32();
     }
+
+    /// <summary>An error about a file that cannot be decrypted quotes its bytes, and does not escape control characters.</summary>
+    private static JsonDocument ParseJson(string json) =>
+        JsonDocument.Parse(string.Concat(json.Trim().Select(c => char.IsControl(c) ? ' ' : c)));
 
     /// <summary>The info command exits with 0 even when it cannot read the repository.</summary>
     private static JsonElement Stanza(JsonDocument info)

@@ -18,6 +18,8 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
     private readonly PgBackRestConfig _file = new(server, config);
 
+    internal static bool IsInstalled => PostgresBinaries.SearchPath().Any(directory => File.Exists(Path.Combine(directory, Program)));
+
     internal string Stanza => config.Stanza;
 
     internal string ArchiveCommand => $"{ShellCommand} archive-push %p{OwnCommandMark}";
@@ -82,9 +84,7 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
     internal static string Explain(string error)
     {
         if (error.Contains("CryptoError", StringComparison.Ordinal)
-            || error.Contains("key/value found outside of section", StringComparison.Ordinal)
-            || error.Contains("missing '=' in key/value", StringComparison.Ordinal)
-            || error.Contains("ini section should end", StringComparison.Ordinal))
+            || (error.Contains("FormatError", StringComparison.Ordinal) && error.Contains(".info", StringComparison.Ordinal)))
         {
             return "the repository cannot be decrypted: the passphrase is wrong or missing, or its info files are damaged";
         }
@@ -116,7 +116,7 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
     private async Task<string> RunAsync(ProgramCommand command, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var node = server.Options.NodeName;
-        if (!PostgresBinaries.SearchPath().Any(directory => File.Exists(Path.Combine(directory, Program))))
+        if (!IsInstalled)
         {
             throw new PgClusterException(
                 Reason.MissingProgram, $"pgBackRest is not installed on {node}; on Debian and Ubuntu, install the package '{Program}'");

@@ -46,6 +46,20 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
         }
     }
 
+    public Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
+        Func<Lsn, ClusterBackup> backupBefore, Action<string> progress, CancellationToken cancellationToken)
+    {
+        progress("reading the discarded WAL");
+        return new LostWriteFinder(server).FindAsync(
+            async (fork, token) =>
+            {
+                var copy = await RestoreAsync(backupBefore(fork.Lsn!.Value), null, server.Options.Port, progress, token);
+                progress("comparing the changed rows");
+                return copy.Recovery;
+            },
+            cancellationToken);
+    }
+
     public async Task RemoveCopyAsync(CancellationToken cancellationToken)
     {
         await engine.KillLeftoversAsync(_places.Data.Work, cancellationToken);
@@ -109,7 +123,8 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
         {
             var places = _places.Create(backup.Label, await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken));
             await new BackupFiles(server, engine).RestoreAsync(
-                backup, places, percent => progress(string.Create(CultureInfo.InvariantCulture, $"restoring backup {backup.Label}, {percent}%")),
+                backup, places, isDelta: false,
+                percent => progress(string.Create(CultureInfo.InvariantCulture, $"restoring backup {backup.Label}, {percent}%")),
                 cancellationToken);
             return new RestoredCopy(server, engine, _places, access, port);
         }

@@ -28,7 +28,8 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
             _isUnconfirmed = true;
             LogRestoring(server.Logger, backup.Label);
             await new BackupFiles(server, engine).RestoreAsync(
-                backup, places, percent => progress?.Invoke(new(backup.DatabaseBytes / 100 * percent, backup.DatabaseBytes)), cancellationToken);
+                backup, places, isDelta: true, percent => progress?.Invoke(new(backup.DatabaseBytes / 100 * percent, backup.DatabaseBytes)),
+                cancellationToken);
             await CopyConfigurationAsync(link, places[0].Copy, cancellationToken);
             return true;
         }

@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Rules;
@@ -68,6 +69,7 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
             ("postgresql", OsAccount.Find("postgres") is null),
             ("pgbouncer", host.Pooler is not null && !File.Exists(PgBouncer)),
             ("etcd-server", host.RunsEtcd && OsAccount.Find("etcd") is null),
+            ("pgbackrest", host.Config.Backup.IsEnabled && !PgBackRest.IsInstalled),
         ];
         var missing = string.Join(' ', packages.Where(p => p.IsMissing).Select(p => p.Package));
         yield return missing.Length == 0

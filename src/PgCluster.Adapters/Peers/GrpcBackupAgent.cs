@@ -24,6 +24,9 @@ internal sealed class GrpcBackupAgent(string node, BackupAgent.BackupAgentClient
     public Task DiscardRecoveryAsync(string id, string? testError, CancellationToken cancellationToken) =>
         CallAsync(agent.DiscardRecoveryAsync(new() { Id = id, TestError = testError ?? "" }, cancellationToken: cancellationToken));
 
+    public async Task<ReadOnlyMemory<byte>> ReadLostWritesAsync(string id, int offset, CancellationToken cancellationToken) =>
+        (await CallAsync(agent.ReadLostWritesAsync(new() { Id = id, Offset = offset }, cancellationToken: cancellationToken))).Json.Memory;
+
     public async Task<RestoreRecord> ReplaceClusterAsync(OperationToken operation, string id, CancellationToken cancellationToken) => Parse(
         await CallAsync(agent.ReplaceClusterAsync(new() { Operation = PeerMessages.ToWire(operation), Id = id }, cancellationToken: cancellationToken)),
         EngineJson.Default.RestoreRecord);

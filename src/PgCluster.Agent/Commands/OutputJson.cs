@@ -28,6 +28,7 @@ namespace PgCluster.Agent.Commands;
 [JsonSerializable(typeof(IReadOnlyList<ClusterBackup>), TypeInfoPropertyName = "Backups")]
 [JsonSerializable(typeof(IReadOnlyList<RestorableRange>), TypeInfoPropertyName = "RestorableRanges")]
 [JsonSerializable(typeof(IReadOnlyList<string>), TypeInfoPropertyName = "Texts")]
+[JsonSerializable(typeof(IReadOnlyList<LostWrite>), TypeInfoPropertyName = "LostWrites")]
 [JsonSerializable(typeof(BackupTestResult))]
 [JsonSerializable(typeof(RestorePlan))]
 [JsonSerializable(typeof(RestoreOutput))]

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Google.Protobuf;
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
 using PgCluster.Engine.Ports;
@@ -30,6 +31,9 @@ internal sealed class BackupAgentService(IBackupAgent agent) : BackupAgent.Backu
         await agent.DiscardRecoveryAsync(request.Id, request.TestError.Length > 0 ? request.TestError : null, context.CancellationToken);
         return new();
     }
+
+    public override async Task<ReadLostWritesResponse> ReadLostWrites(ReadLostWritesRequest request, ServerCallContext context) =>
+        new() { Json = ByteString.CopyFrom((await agent.ReadLostWritesAsync(request.Id, request.Offset, context.CancellationToken)).Span) };
 
     public override async Task<BackupResponse> ReplaceCluster(ReplaceClusterRequest request, ServerCallContext context) => Respond(
         await agent.ReplaceClusterAsync(PeerMessages.FromWire(request.Operation), request.Id, context.CancellationToken),

@@ -38,7 +38,7 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
         await Ssh(host.Target).UploadAsync(package, HostScripts.PackagePath, cancellationToken);
         string[] names =
         [
-            string.Create(CultureInfo.InvariantCulture, $"postgresql-{needs.PostgresVersion}"), "dbus", "logrotate",
+            string.Create(CultureInfo.InvariantCulture, $"postgresql-{needs.PostgresVersion}"), "dbus", "logrotate", "pgbackrest",
             .. needs.Pooler ? ["pgbouncer"] : (string[])[],
             .. needs.Etcd ? ["etcd-server", "etcd-client"] : (string[])[],
         ];

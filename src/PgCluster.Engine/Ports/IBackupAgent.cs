@@ -18,7 +18,10 @@ internal interface IBackupAgent
     /// <param name="testError">The error of the caller's own checks, which is recorded as the result of the test; null for none.</param>
     Task DiscardRecoveryAsync(string id, string? testError, CancellationToken cancellationToken);
 
-    /// <summary>Promotes the server of a recovery, and records in etcd that it replaces the cluster.</summary>
+    /// <summary>The next bytes of the JSON of a finished search for lost writes, which can exceed one message. Empty at its end.</summary>
+    Task<ReadOnlyMemory<byte>> ReadLostWritesAsync(string id, int offset, CancellationToken cancellationToken);
+
+    /// <summary>Stops the server of a recovery, and records in etcd that it replaces the cluster.</summary>
     Task<RestoreRecord> ReplaceClusterAsync(OperationToken operation, string id, CancellationToken cancellationToken);
 
     /// <summary>Removes the side server and the replaced data directories. Describes each.</summary>

@@ -50,6 +50,7 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(RecoveryOrder))]
 [JsonSerializable(typeof(RecoveryState))]
 [JsonSerializable(typeof(RestoreRecord))]
+[JsonSerializable(typeof(IReadOnlyList<LostWrite>), TypeInfoPropertyName = "LostWrites")]
 [JsonSerializable(typeof(SettingsRecord))]
 [JsonSerializable(typeof(SettingsRevision))]
 [JsonSerializable(typeof(SettingsTrial))]

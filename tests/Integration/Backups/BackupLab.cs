@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using Npgsql;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Client;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
@@ -26,8 +27,7 @@ public class BackupLab : ClusterLab
 
     internal string PassphraseFile => Path.Combine(Home, "passphrase");
 
-    /// <summary>Options for the next cluster that <see cref="ClusterLab.InitializeAsync"/> creates.</summary>
-    internal Dictionary<string, string> Options { get; } = [];
+    private Dictionary<string, string> Options { get; init; } = [];
 
     internal string[] Names => [.. Config.Nodes.Select(node => node.Name)];
 
@@ -49,6 +49,14 @@ public class BackupLab : ClusterLab
             ["backup.test_interval"] = "0s",
         },
         option => option.Key));
+
+    /// <summary>Creates a cluster for one test.</summary>
+    internal static async Task<BackupLab> StartAsync(Dictionary<string, string> options)
+    {
+        var lab = new BackupLab { Options = options };
+        await lab.InitializeAsync();
+        return lab;
+    }
 
     public override async ValueTask DisposeAsync()
     {
@@ -77,6 +85,35 @@ public class BackupLab : ClusterLab
         Account?.Own(path);
         return path;
     }
+
+    internal string DataOf(string node) => Path.Combine(Info.Path, node, "data");
+
+    internal async Task RestartAgentAsync(string node, Dictionary<string, string?> environment)
+    {
+        await KillAsync("agent-" + node);
+        await StartAgainAsync("agent-" + node, environment);
+        await WaitUntilLedAndSoundAsync();
+    }
+
+    /// <summary>Kills the agent and the server of the primary, and waits for the next primary. Returns the lost node.</summary>
+    internal async Task<string> LosePrimaryAsync()
+    {
+        var primary = await PrimaryAsync();
+        await KillAsync("agent-" + primary);
+        await DataDirectoryProcesses.KillAllAsync(DataOf(primary), TimeProvider.System, Token);
+        await Poll.UntilAsync("another node accepts writes", async () =>
+            await PrimaryAsync() is var next && next != primary && Names.Contains(next)
+            && await AskAsync(PortOf(next), "SELECT pg_is_in_recovery()") == "False");
+        return primary;
+    }
+
+    /// <summary>The places in which no secret may appear: etcd, the logs and the server's settings.</summary>
+    internal async Task<string[]> ReadPublicTextsAsync() =>
+    [
+        .. (await Store.ListAsync("/", Token)).Entries.Select(entry => entry.Value),
+        .. Directory.GetFiles(Info.Path, "*.log", SearchOption.AllDirectories).Select(File.ReadAllText),
+        await WriteAsync("SELECT string_agg(setting, ' ') FROM pg_settings"),
+    ];
 
     internal Task<ClusterBackup> BackUpAsync(BackupType type = BackupType.Full) => Cluster.BackUpAsync(type, null, Token);
 

@@ -172,21 +172,85 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     }
 
     [Fact]
-    public async Task A_standby_is_reinitialized_from_the_repository()
+    public async Task A_standby_is_reinitialized_from_the_repository_which_supplies_only_the_files_that_differ()
     {
+        await lab.WriteAsync("CREATE TABLE unchanged AS SELECT generate_series(1, 100000) AS id");
+        await lab.WriteAsync("VACUUM FREEZE unchanged");
         var backup = await lab.BackUpAsync();
+        var relation = await lab.WriteAsync("SELECT pg_relation_filepath('unchanged')");
         await lab.WriteAsync("CREATE TABLE later AS SELECT generate_series(1, 700) AS id");
         await lab.ArchiveSegmentAsync();
         var primary = await lab.PrimaryAsync();
         var standby = lab.Names.First(name => name != primary);
 
-        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(
-            new RepairRequest { Node = standby, Method = RepairMethod.Clone, Actor = "it@here" }, Token));
+        // After a base backup or a full restore, the standby's file has the same bytes as the primary's.
+        var repair = new RepairRequest { Node = standby, Method = RepairMethod.Clone, Actor = "it@here" };
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(repair, Token));
+        await lab.WaitUntilSoundAsync();
+        var stored = Directory.GetFiles(lab.Repository, "*.zst", SearchOption.AllDirectories)
+            .Single(file => file.EndsWith($"{backup.Label}/pg_data/{relation}.zst", StringComparison.Ordinal));
+        using (new Hidden(stored, lab.Home))
+        {
+            await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(repair, Token));
+        }
 
+        await lab.UntilAllAsync("SELECT count(*) FROM unchanged", "100000");
         await lab.UntilAllAsync("SELECT count(*) FROM later", "700");
-        var label = await File.ReadAllTextAsync(Path.Combine(lab.Info.Path, standby, "data", "backup_label.old"), Token);
+        var label = await File.ReadAllTextAsync(Path.Combine(lab.DataOf(standby), "backup_label.old"), Token);
         Assert.Contains($"START WAL LOCATION: {backup.StartLsn} ", label, StringComparison.Ordinal);
         await lab.WaitUntilSoundAsync();
+    }
+
+    [Fact]
+    public async Task A_restore_has_every_commit_although_the_lost_primary_had_not_archived_them()
+    {
+        await lab.WriteAsync("CREATE TABLE unarchived (id int)");
+        await lab.BackUpAsync();
+        var postmaster = lab.Postmaster(await lab.PrimaryAsync());
+        Assert.Single(Adapters.Process.ProcessTree.ChildrenTitled(postmaster.Pid, "archiver")).Signal(UnixSignal.Stop);
+        for (var segment = 0; segment < 3; segment++)
+        {
+            await lab.WriteAsync("INSERT INTO unarchived VALUES (1)");
+            await lab.WriteAsync("SELECT pg_switch_wal()");
+        }
+
+        await lab.WriteAsync("INSERT INTO unarchived VALUES (1)");
+        var lost = await lab.LosePrimaryAsync();
+
+        var side = await lab.RestoreAsync("latest", sideServer: true);
+        Assert.Equal("4", await lab.AskAsync(side.Server!.Port, "SELECT count(*) FROM unarchived"));
+        await lab.Cluster.CompleteRestoreAsync(Token);
+        await lab.StartAgainAsync("agent-" + lost);
+        await lab.WaitUntilLedAndSoundAsync();
+        Assert.Equal("", await lab.FailedAsync("BackupWal"));
+    }
+
+    [Fact]
+    public async Task The_writes_that_a_failover_gave_up_are_found_with_the_backup()
+    {
+        await lab.WriteAsync("CREATE TABLE lost AS SELECT id, 'old' AS note FROM generate_series(1, 9000) id; ALTER TABLE lost ADD PRIMARY KEY (id)");
+        await lab.BackUpAsync();
+        var postmaster = lab.Postmaster(await lab.PrimaryAsync());
+        foreach (var sender in Adapters.Process.ProcessTree.ChildrenTitled(postmaster.Pid, "walsender"))
+        {
+            sender.Signal(UnixSignal.Stop);
+        }
+
+        // The result is larger than one gRPC message.
+        await lab.WriteAsync("SET synchronous_commit = local; UPDATE lost SET note = nullif(repeat('x', 200 * (id % 2)), '')");
+        var former = await lab.LosePrimaryAsync();
+        await lab.StartAgainAsync("agent-" + former);
+        await lab.WaitUntilLedAndSoundAsync();
+
+        var writes = await lab.Cluster.FindLostWritesAsync(null, null, Token);
+
+        Assert.Equal(9000, writes.Count(write => write is { Kind: LostWriteKind.Update, Table: "public.lost" }));
+        var second = writes.Single(write => write.Key.GetValueOrDefault("id") == "2");
+        Assert.Equal([new("id", "2"), new KeyValuePair<string, string?>("note", null)], second.NewValues.ToList());
+        Assert.Equal("old", second.OldValues["note"]);
+        using var command = lab.StartCommandLine("lost-writes", "--node", former, "--sql");
+        var progress = command.StandardError.ReadToEndAsync(Token);
+        Assert.True(LostWrite.ToScript(writes) == await command.StandardOutput.ReadToEndAsync(Token), await progress);
     }
 
     [Fact]
@@ -194,12 +258,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     {
         await lab.BackUpAsync(BackupType.Differential);
         await lab.TestAsync();
-        string[] texts =
-        [
-            .. (await lab.Store.ListAsync("/", Token)).Entries.Select(entry => entry.Value),
-            .. Directory.GetFiles(lab.Info.Path, "*.log", SearchOption.AllDirectories).Select(File.ReadAllText),
-            await lab.WriteAsync("SELECT string_agg(setting, ' ') FROM pg_settings"),
-        ];
+        var texts = await lab.ReadPublicTextsAsync();
         Assert.Contains(texts, text => text.Contains("archive-push", StringComparison.Ordinal));
         Assert.DoesNotContain(texts, text => text.Contains(lab.Passphrase[..24], StringComparison.Ordinal));
         var info = Directory.GetFiles(lab.Repository, "backup.info", SearchOption.AllDirectories).Single();

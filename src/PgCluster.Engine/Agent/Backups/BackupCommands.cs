@@ -15,6 +15,9 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
     public Task DiscardRecoveryAsync(string id, string? testError, CancellationToken cancellationToken) =>
         recovery.DiscardAsync(id, testError, cancellationToken);
 
+    public Task<ReadOnlyMemory<byte>> ReadLostWritesAsync(string id, int offset, CancellationToken cancellationToken) =>
+        Task.FromResult(recovery.ReadLostWrites(id, offset));
+
     public async Task<RestoreRecord> ReplaceClusterAsync(OperationToken operation, string id, CancellationToken cancellationToken)
     {
         RestoreRecord? record = null;

@@ -63,7 +63,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
             _last.Survey = survey;
             return BackupHealth.Surveyed(before, survey, server.SystemIdentifier, node.Time.GetUtcNow());
         }
-        catch (PgClusterException e)
+        catch (Exception e) when (e is not OperationCanceledException)
         {
             return (before ?? new(default)) with { SurveyedAt = node.Time.GetUtcNow(), Error = e.Message };
         }
@@ -82,7 +82,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
             LogFinished(node.Logger, type);
             return null;
         }
-        catch (PgClusterException e)
+        catch (Exception e) when (e is not OperationCanceledException)
         {
             LogFailed(node.Logger, type, e.Message);
             return e.Message;

@@ -13,11 +13,14 @@ namespace PgCluster.Engine.Agent;
 internal sealed partial class NodeRecovery(NodeContext node)
 #pragma warning restore CA1001
 {
+    private const int PageBytes = 1 << 20;
+
     private readonly SemaphoreSlim _gate = new(1, 1);
     private CancellationTokenSource _cancel = new();
     private Task _running = Task.CompletedTask;
     private volatile RecoveryState? _state;
     private IRestoredCopy? _copy;
+    private volatile byte[]? _lostWrites;
     private bool _isClosed;
     private bool _hasRemovedLeftovers;
 
@@ -56,6 +59,12 @@ internal sealed partial class NodeRecovery(NodeContext node)
             }
         }
     }, cancellationToken);
+
+    /// <inheritdoc cref="IBackupAgent.ReadLostWritesAsync"/>
+    public ReadOnlyMemory<byte> ReadLostWrites(string id, int offset) =>
+        _lostWrites is { } json && _state?.Order.Id == id && offset >= 0 && offset <= json.Length
+            ? json.AsMemory(offset, Math.Min(PageBytes, json.Length - offset))
+            : throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} no longer has the result of the search");
 
     /// <summary>Passes the side server of a restore to <paramref name="use"/>, and disposes it afterwards.</summary>
     public Task ConsumeAsync(string id, Func<IRestoredCopy, Task> use, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
@@ -102,6 +111,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
             await (order.Purpose switch
             {
                 RecoveryPurposes.Restore => RestoreAsync(order, cancellationToken),
+                RecoveryPurposes.LostWrites => FindLostWritesAsync(order, cancellationToken),
                 RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest => TestAsync(order, cancellationToken),
                 _ => throw new PgClusterException(Reason.NotSupportedHere, $"the agent of {node.Self.Name} is too old for a {order.Purpose}"),
             });
@@ -183,6 +193,15 @@ internal sealed partial class NodeRecovery(NodeContext node)
         }
     }
 
+    private async Task FindLostWritesAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        // The discarded WAL has the segment of the fork, so the archive need not have it yet.
+        var survey = await RepositoryReader.SurveyAsync(node, cancellationToken) with { IsLive = true };
+        var writes = await node.Backups.Restore.FindLostWritesAsync(
+            fork => BackupChoice.For(order with { Lsn = fork }, survey).Backup, Report, cancellationToken);
+        _lostWrites = JsonSerializer.SerializeToUtf8Bytes(writes, EngineJson.Default.LostWrites);
+    }
+
     private Task<long> RecordAsync(BackupTestResult result, CancellationToken cancellationToken) => node.Store.PutAsync(
         StoreKeys.BackupTest, JsonSerializer.Serialize(result, EngineJson.Default.BackupTestResult), null, cancellationToken);
 
@@ -192,6 +211,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
     {
         await _cancel.CancelAsync();
         await _running;
+        _lostWrites = null;
         _state = _state is null ? null : _state with { Server = null };
         await DisposeCopyAsync();
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -75,6 +76,25 @@ internal sealed class ClusterBackups(ClusterScope cluster)
             var error = await check!(server);
             await watch.DiscardAsync(error);
             return state.Test! with { Error = error };
+        }, cancellationToken);
+    }
+
+    /// <summary>Returns the changes of the commits that a node discarded when it rejoined the cluster.</summary>
+    public Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(string node, IProgress<string>? progress, CancellationToken cancellationToken)
+    {
+        node = cluster.Config.Node(cluster.Config.NodeNamed(node)).Name;
+        var (agent, order) = (cluster.Peers.Backups(node), new RecoveryOrder(NewId(), RecoveryPurposes.LostWrites));
+        return RecoveryWatch.RunAsync(cluster, node, order, async watch =>
+        {
+            await watch.WaitAsync(progress, cancellationToken);
+            using var json = new MemoryStream();
+            while (await agent.ReadLostWritesAsync(order.Id, (int)json.Length, cancellationToken) is { IsEmpty: false } page)
+            {
+                json.Write(page.Span);
+            }
+
+            await watch.DiscardAsync(null);
+            return JsonSerializer.Deserialize(json.GetBuffer().AsSpan(0, (int)json.Length), EngineJson.Default.LostWrites)!;
         }, cancellationToken);
     }
 

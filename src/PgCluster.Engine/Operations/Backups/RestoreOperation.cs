@@ -91,7 +91,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
 
         string[] standbys = [.. view.Nodes.Where(other => other.Answers && other.Name != node).Select(other => other.Name)];
         LockStep();
-        Step("replace", "promote the side server, and record in etcd that it replaces the cluster (all sessions are terminated)", [node],
+        Step("replace", "record in etcd that the side server replaces the cluster (all sessions are terminated)", [node],
             CheckpointTimeout, ct => ReplaceAsync(order.Id, ct), pointOfNoReturn: true);
         Step("start", $"wait until {node} runs as the primary; its old data directory is kept", [node], UnlimitedTimeout, async ct =>
         {

@@ -20,7 +20,7 @@ internal static class BackupCheckup
         {
             var records = await BackupRecords.ReadAsync(cluster.Store, cancellationToken);
             records = records with { Status = await RefreshAsync(cluster, view, records.Status, cancellationToken) };
-            return [.. BackupHealth.Check(cluster.Config.Backup, records, cluster.Time.GetUtcNow()), .. OfNodes(view)];
+            return [.. BackupHealth.Check(cluster.Config.Backup, records, cluster.Time.GetUtcNow()), .. OfArchiver(view, records.Status), .. OfNodes(view)];
         }
         catch (PgClusterException e)
         {
@@ -45,6 +45,16 @@ internal static class BackupCheckup
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             return limit.IsOver ? stored : new(cluster.Time.GetUtcNow()) { Error = e.Message };
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> OfArchiver(ClusterView view, BackupStatus? status)
+    {
+        if (view.Primary is { Postgres.ArchiverFailing: true } primary && status?.Newest?.RestorableUntil is { } until)
+        {
+            yield return new("BackupWal", CheckStatus.Failed,
+                $"archive_command fails on {primary.Name}, so no time after {RestorableRanges.Text(until)} can be restored",
+                "correct the error in the server log of the primary");
         }
     }
 

@@ -87,8 +87,9 @@ internal static class BackupHealth
         }
 
         var evidence = $"the test restore of {test.Label} at {RestorableRanges.Text(test.StartedAt)}";
+        var range = status.Newest?.Label == test.Label ? $", so no time after {RestorableRanges.Text(status.Newest.FinishedAt)} is proven" : "";
         return test.Error is { } error
-            ? new(Name, CheckStatus.Failed, $"{evidence} failed: {error}", "correct the cause, take a full backup, and run Test-PgBackup")
+            ? new(Name, CheckStatus.Failed, $"{evidence} failed{range}: {error}", "correct the cause, take a full backup, and run Test-PgBackup")
             : isOverdue ? new(Name, CheckStatus.Failed, $"{evidence} is older than twice backup.test_interval", "run Test-PgBackup")
             : new(Name, CheckStatus.Passed, $"{evidence} passed");
     }

@@ -109,7 +109,7 @@ internal static class RestorableRanges
             if (history.Timeline > current.Timeline || (isOwn && !history.Switches.SequenceEqual(current.Switches.Take(history.Switches.Count))))
             {
                 yield return $"the archive has {TimelineHistory.FileName(history.Timeline)} of another server, "
-                    + "so a standby or a recovery that follows the latest timeline leaves this cluster's history";
+                    + $"so a recovery that follows the latest timeline loses the WAL after {history.ForkFrom(current)?.Lsn ?? history.Switches[^1].Lsn}";
             }
         }
 

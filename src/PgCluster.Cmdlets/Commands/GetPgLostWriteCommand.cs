@@ -1,0 +1,26 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Returns the rows that were changed by the commits that a failover gave up.</summary>
+[Cmdlet(VerbsCommon.Get, "PgLostWrite")]
+[OutputType(typeof(LostWrite))]
+public sealed class GetPgLostWriteCommand : ClusterCmdlet
+{
+    /// <summary>The node that discarded the commits. The default is the former primary of the last automatic or forced failover.</summary>
+    [Parameter(Position = 0)]
+    [ValidateNotNullOrEmpty]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string? Node { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var progress = new TextProgress(pipeline, $"Lost writes of {Session.Cluster}");
+        foreach (var write in await Cluster.FindLostWritesAsync(Node, progress, cancellationToken))
+        {
+            await pipeline.WriteAsync(write);
+        }
+    }
+}
