@@ -11,8 +11,8 @@ static class TestAreas
     {
         ["module/"] = ["Module"],
         ["docs/reference/cmdlets/"] = ["Module"],
-        ["docs/how-to/backups.md"] = ["Backups"],
-        ["docs/how-to/restore.md"] = ["Backups"],
+        ["docs/how-to/backups.md"] = ["Install"],
+        ["docs/how-to/restore.md"] = ["Install"],
         ["docs/how-to/certificates.md"] = ["Install"],
         ["docs/tutorial/first-cluster.md"] = ["Install"],
         ["docs/how-to/manual-setup.md"] = ["Install"],

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 
@@ -50,7 +51,10 @@ internal sealed partial class ClusterConnection
     /// <param name="progress">Receives the progress of the recovery.</param>
     public async Task<PlannedRestore> PrepareAsync(RestoreRequest request, IProgress<string>? progress, CancellationToken cancellationToken) => new(
         await PlanAsync(
-            cluster => new RestoreOperation(cluster, request, _time.LocalTimeZone) { Progress = progress },
+            cluster => new RestoreOperation(cluster, request, _time.LocalTimeZone)
+            {
+                Progress = progress, Certificate = CertificateNames.Read(_file.Tls.CertFile),
+            },
             needs: (ManagerCapability.ServerControl, Backups), cancellationToken));
 
     private async Task<ClusterBackups> BackupsAsync(CancellationToken cancellationToken)

@@ -178,3 +178,18 @@ Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster -Skip:(
         $seen.SettingsKept | Should -BeTrue
     }
 }
+
+Describe 'The pages about backups and restores' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll { $seen = Invoke-Scenario Backups }
+
+    It 'lead from no backups to a proven restore' {
+        $seen.Proven | Should -Match 'passed$'
+        $seen.Problems | Should -BeNullOrEmpty
+    }
+
+    It 'bring a dropped table back, and leave nothing behind' {
+        $seen.Rows | Should -Be 100
+        $seen.Left | Should -BeNullOrEmpty
+        $seen.Finally | Should -BeNullOrEmpty
+    }
+}

@@ -3,6 +3,8 @@ using System.Text.Json.Serialization.Metadata;
 using Google.Protobuf;
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
@@ -10,7 +12,7 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Services;
 
 /// <summary>Serves the requests about restores.</summary>
-internal sealed class BackupAgentService(IBackupAgent agent) : BackupAgent.BackupAgentBase
+internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig config) : BackupAgent.BackupAgentBase
 {
     public override async Task<BackupResponse> SurveyBackups(SurveyBackupsRequest request, ServerCallContext context) =>
         Respond(await agent.SurveyAsync(context.CancellationToken), EngineJson.Default.BackupSurvey);
@@ -35,9 +37,12 @@ internal sealed class BackupAgentService(IBackupAgent agent) : BackupAgent.Backu
     public override async Task<ReadLostWritesResponse> ReadLostWrites(ReadLostWritesRequest request, ServerCallContext context) =>
         new() { Json = ByteString.CopyFrom((await agent.ReadLostWritesAsync(request.Id, request.Offset, context.CancellationToken)).Span) };
 
-    public override async Task<BackupResponse> ReplaceCluster(ReplaceClusterRequest request, ServerCallContext context) => Respond(
-        await agent.ReplaceClusterAsync(PeerMessages.FromWire(request.Operation), request.Id, context.CancellationToken),
-        EngineJson.Default.RestoreRecord);
+    public override async Task<BackupResponse> ReplaceCluster(ReplaceClusterRequest request, ServerCallContext context) =>
+        RestoreChecks.OfCaller(config, CallerAccess.NamesOf(context)) is { } refusal
+            ? throw new PgClusterException(Reason.NotPermitted, refusal.Evidence) { Remedy = refusal.Remedy }
+            : Respond(
+                await agent.ReplaceClusterAsync(PeerMessages.FromWire(request.Operation), request.Id, context.CancellationToken),
+                EngineJson.Default.RestoreRecord);
 
     public override async Task<CompleteRestoreResponse> CompleteRestore(CompleteRestoreRequest request, ServerCallContext context) =>
         new() { Removed = { await agent.CompleteRestoreAsync(context.CancellationToken) } };

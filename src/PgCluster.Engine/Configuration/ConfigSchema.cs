@@ -74,7 +74,7 @@ internal static class ConfigSchema
                 "Certificate names of the users and scripts that may change the cluster. Other certificates, except those of the "
                     + "cluster's hosts, are read-only. If empty, every certificate signed by the CA has full access." },
             { "data_loss_operators", CertificateNames, t => t.DataLossOperators, (t, v) => t with { DataLossOperators = v },
-                "Names from tls.operators that may also force a failover that can lose acknowledged commits." },
+                "Names from tls.operators that may also force a failover that can lose acknowledged commits, or restore the cluster." },
         },
         new TableSection<PostgresConfig>("postgres",
             "Settings for all PostgreSQL servers of the cluster.",

@@ -50,6 +50,21 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
+    public async Task Only_an_operator_who_may_lose_data_may_replace_the_cluster_with_a_restore()
+    {
+        Assert.Equal(Reason.NotPermitted, await ReplaceAsAsync(lab.People.Scraper));
+        Assert.Equal(Reason.PlanStale, await ReplaceAsAsync(lab.People.Client));
+
+        async Task<Reason> ReplaceAsAsync(Adapters.Grpc.GrpcTlsOptions who)
+        {
+            var tls = lab.Config.Tls with { CertFile = who.CertFile!, KeyFile = who.KeyFile! };
+            using var peers = new Adapters.Peers.GrpcClusterPeers(lab.Config with { Tls = tls }, TimeProvider.System);
+            var agent = peers.Backups(await lab.StandbyAsync());
+            return (await Assert.ThrowsAsync<PgClusterException>(() => agent.ReplaceClusterAsync(new("id", "/lock", 1), "none", Token))).Reason;
+        }
+    }
+
+    [Fact]
     public async Task An_agent_connects_to_no_address_that_a_caller_names()
     {
         var agent = lab.Peers.Node(await lab.StandbyAsync());

@@ -61,9 +61,7 @@ internal sealed class ClusterBackups(ClusterScope cluster)
     public async Task<BackupTestResult> TestAsync(
         string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress, CancellationToken cancellationToken)
     {
-        node = node is null
-            ? BackupSchedule.TesterOf(await cluster.Store.GetReportsAsync(cancellationToken)) ?? NodeOf(await ObserveAsync(cancellationToken)).Name
-            : cluster.Config.Node(cluster.Config.NodeNamed(node)).Name;
+        node = node is null ? await ChooseTesterAsync(cancellationToken) : cluster.Config.Node(cluster.Config.NodeNamed(node)).Name;
         var order = new RecoveryOrder(NewId(), check is null ? RecoveryPurposes.Test : RecoveryPurposes.ScriptedTest) { Label = label };
         return await RecoveryWatch.RunAsync(cluster, node, order, async watch =>
         {
@@ -123,6 +121,15 @@ internal sealed class ClusterBackups(ClusterScope cluster)
     private string NewId() => Guid.CreateVersion7(cluster.Time.GetUtcNow()).ToString("n");
 
     private Task<ClusterView> ObserveAsync(CancellationToken cancellationToken) => new ClusterObserver(cluster).ObserveAsync(cancellationToken);
+
+    /// <summary>A report in etcd outlives its agent by agent.state_ttl.</summary>
+    private async Task<string> ChooseTesterAsync(CancellationToken cancellationToken)
+    {
+        var view = await ObserveAsync(cancellationToken);
+        var reports = await cluster.Store.GetReportsAsync(cancellationToken);
+        return BackupSchedule.TesterOf(reports.Where(report => view.Nodes.Any(node => node.Name == report.Name && node.Answers)))
+            ?? NodeOf(view).Name;
+    }
 
     /// <summary>False while another request is waiting.</summary>
     private async Task<bool> TryQueueAsync(BackupRequest request, CancellationToken cancellationToken) =>

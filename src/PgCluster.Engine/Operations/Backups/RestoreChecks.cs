@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -26,6 +27,12 @@ internal static class RestoreChecks
                 "specify that timeline to restore its data instead");
         }
     }
+
+    /// <summary>A restore discards acknowledged commits. Null when a certificate with these names may accept that.</summary>
+    public static PreflightCheck? OfCaller(ClusterConfig config, IReadOnlyList<string>? names) =>
+        names is null || CertificateRoles.MayLoseData(config, names) ? null : new(
+            "MayLoseData", CheckStatus.Failed, $"the certificate of '{names[0]}' is not allowed to replace the cluster's data",
+            "use a cluster host's certificate, or one that is listed in tls.data_loss_operators", Reason.NotPermitted);
 
     public static IEnumerable<PreflightCheck> OfReplacement(ClusterView view, NodeObservation restorer, BackupSurvey survey)
     {

@@ -25,6 +25,9 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     /// <summary>Receives the progress of the recovery.</summary>
     public IProgress<string>? Progress { get; init; }
 
+    /// <summary>The names in the caller's certificate; null without TLS.</summary>
+    public IReadOnlyList<string>? Certificate { get; init; }
+
     /// <summary>The side server; null before the recovery has reached its target.</summary>
     public RestoredServer? Server { get; private set; }
 
@@ -44,6 +47,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         var assessed = view.Judged(OperationKinds.Restore,
         [
             .. request.SideServer ? [] : RestoreChecks.OfReplacement(view, node, survey).Prepend(CommonChecks.Quorum(view)),
+            .. !request.SideServer && RestoreChecks.OfCaller(Config, Certificate) is { } refusal ? [refusal] : (PreflightCheck[])[],
             .. RestoreChecks.OfRecovery(node, order, survey, continues ? null : running?.Order),
         ]) with { Node = node.Name, To = request.SideServer ? null : node.Name };
         var server = continues ? running!.Server : null;

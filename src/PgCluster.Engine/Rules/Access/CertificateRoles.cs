@@ -66,7 +66,7 @@ internal static class CertificateRoles
             : CallerRole.Reader;
     }
 
-    /// <summary>Whether a certificate with these names may force a failover that can lose acknowledged commits.</summary>
+    /// <summary>Whether a certificate with these names may give up acknowledged commits, in a forced failover or a restore.</summary>
     public static bool MayLoseData(ClusterConfig config, IReadOnlyCollection<string> names) =>
         Of(config, names) == CallerRole.Member || names.Intersect(config.Tls.DataLossOperators, StringComparer.OrdinalIgnoreCase).Any();
 

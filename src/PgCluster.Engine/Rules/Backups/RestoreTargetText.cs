@@ -7,13 +7,16 @@ namespace PgCluster.Engine.Rules;
 /// <summary>Reads the target of a restore as an operator types it, or copies it from a server log.</summary>
 internal static partial class RestoreTargetText
 {
+    // Quotes, also those of a word processor, and a byte order mark.
+    private static readonly char[] Wrapping = [.. "'\"\u2018\u2019\u201C\u201D\uFEFF"];
+
     /// <summary>Returns the order with its target, and the target as it is shown before the confirmation.</summary>
     /// <param name="zone">The zone of a time that has none.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public static (RecoveryOrder Order, string Text) Read(RestoreRequest request, string id, DateTimeOffset now, TimeZoneInfo zone)
     {
         var order = new RecoveryOrder(id, RecoveryPurposes.Restore) { Timeline = request.Timeline, Label = request.Label };
-        var text = request.To?.Trim().Trim('\'', '"');
+        var text = request.To?.Trim().Trim(Wrapping).Trim();
         return (text, request.RestorePoint) switch
         {
             (null, null) or (not null, not null) => throw Invalid("specify either a target or the name of a restore point"),

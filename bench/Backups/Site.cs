@@ -1,0 +1,140 @@
+using System.Diagnostics;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Client;
+using PgCluster.Playground;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Bench.Backups;
+
+/// <summary>A playground without a backup schedule, and the measured operations of PgCluster on it.</summary>
+internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
+{
+    private const string Actor = "bench";
+
+    private readonly ClusterConnection _cluster = ClusterConnection.Open(playground.ConfigFile);
+
+    public PlaygroundInfo Playground => playground;
+
+    public static async Task<Site> CreateAsync(string name, bool backup, CancellationToken cancellationToken)
+    {
+        string[] intervals = ["backup.full_interval", "backup.incremental_interval", "backup.test_interval"];
+        var options = new PlaygroundOptions
+        {
+            Name = $"bench{Environment.ProcessId}-{name}",
+            AgentExecutable = TestAgent.Path,
+            Backup = backup,
+            Settings = intervals.ToDictionary(option => option, _ => "0s"),
+        };
+        var site = new Site(await new PlaygroundManager().CreateAsync(options, null, cancellationToken));
+
+        // The first backup creates the stanza, without which archive_command fails.
+        await (backup ? site.BackUpAsync(cancellationToken) : Task.CompletedTask);
+        return site;
+    }
+
+    public async Task<PlaygroundServer> FindPrimaryAsync(CancellationToken cancellationToken)
+    {
+        var primary = (await _cluster.GetClusterAsync(cancellationToken)).Primary;
+        return playground.Servers.Single(server => server.Name == primary);
+    }
+
+    public async Task<int> FindPrimaryAgentAsync(CancellationToken cancellationToken)
+    {
+        var primary = await FindPrimaryAsync(cancellationToken);
+        return playground.Processes.Single(process => process.Name == "agent-" + primary.Name).Pid;
+    }
+
+    /// <summary>Creates pgbench's tables, and waits until the archive and the standbys have them.</summary>
+    public async Task FillAsync(int scale, CancellationToken cancellationToken)
+    {
+        var primary = await FindPrimaryAsync(cancellationToken);
+        await RunAsync(Binary("pgbench"), ["-i", "-I", "dtGvp", $"--scale={scale}", primary.Uri], cancellationToken);
+        await MarkTargetAsync(cancellationToken);
+        await WaitForAsync(primary.Uri, "SELECT bool_and(replay_lsn = sent_lsn) FROM pg_stat_replication", cancellationToken);
+        foreach (var server in playground.Servers)
+        {
+            await QueryAsync(server.Uri, "CHECKPOINT", cancellationToken);
+        }
+    }
+
+    /// <summary>Returns a WAL position that is in the archive.</summary>
+    public async Task<string> MarkTargetAsync(CancellationToken cancellationToken)
+    {
+        var uri = (await FindPrimaryAsync(cancellationToken)).Uri;
+        var position = await QueryAsync(uri, "SELECT pg_logical_emit_message(true, 'bench', '')", cancellationToken);
+        await QueryAsync(uri, "SELECT pg_switch_wal()", cancellationToken);
+        await WaitForAsync(uri, "SELECT count(*) = 0 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'", cancellationToken);
+        return position;
+    }
+
+    /// <summary>Returns the seconds of a full backup.</summary>
+    public async Task<double> BackUpAsync(CancellationToken cancellationToken)
+    {
+        var clock = Stopwatch.StartNew();
+        await _cluster.BackUpAsync(BackupType.Full, null, cancellationToken);
+        return clock.Elapsed.TotalSeconds;
+    }
+
+    /// <summary>Returns the seconds until a side server has reached the target, including the plan.</summary>
+    public async Task<double> RestoreAsync(string target, CancellationToken cancellationToken)
+    {
+        var clock = Stopwatch.StartNew();
+        var request = new RestoreRequest { To = target, SideServer = true, Actor = Actor };
+        await SucceedAsync(await _cluster.PrepareAsync(request, null, cancellationToken), cancellationToken);
+        var seconds = clock.Elapsed.TotalSeconds;
+        await _cluster.CompleteRestoreAsync(cancellationToken);
+        return seconds;
+    }
+
+    /// <summary>Returns the milliseconds for which a planned failover pauses sixteen writers.</summary>
+    public async Task<double> FailOverAsync(CancellationToken cancellationToken)
+    {
+        await using var writers = await WriteGapMeter.StartAsync(new() { Uri = playground.ClientUri, Writers = 16 }, cancellationToken);
+        IOperation failover;
+        do
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1), cancellationToken);
+            failover = await _cluster.PrepareAsync(new FailoverRequest { Actor = Actor }, cancellationToken);
+        }
+        while (failover.Plan.Refusal is not null);
+
+        var report = await SucceedAsync(failover, cancellationToken);
+        await writers.StopAsync(cancellationToken);
+        return report.PausedSeconds!.Value * 1000;
+    }
+
+    public async Task WaitForAsync(string uri, string condition, CancellationToken cancellationToken)
+    {
+        while (await QueryAsync(uri, condition, cancellationToken) != "t")
+        {
+            await Task.Delay(50, cancellationToken);
+        }
+    }
+
+    /// <summary>Runs a program as the servers' user, with the playground's passwords.</summary>
+    public Task<string> RunAsync(string program, string[] arguments, CancellationToken cancellationToken) => ProgramRunner.RunCheckedAsync(
+        new ProgramCommand(program, arguments)
+        {
+            Account = OsAccount.IsRoot ? OsAccount.Find("postgres") : null,
+            WorkingDirectory = "/",
+            Environment = new Dictionary<string, string?> { ["PGHOST"] = "127.0.0.1", ["PGPASSFILE"] = playground.PasswordFile },
+        },
+        Reason.PlaygroundFailed, TimeSpan.FromHours(1), TimeProvider.System, cancellationToken);
+
+    public static string Binary(string program) => Path.Combine(PostgresBinaries.Find(null), program);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _cluster.DisposeAsync();
+        await new PlaygroundManager().RemoveAsync(playground.Name, null, CancellationToken.None);
+    }
+
+    private async Task<string> QueryAsync(string uri, string sql, CancellationToken cancellationToken) =>
+        (await RunAsync(Binary("psql"), ["-XAt", "-c", sql, uri], cancellationToken)).Trim();
+
+    private static async Task<OperationReport> SucceedAsync(IOperation operation, CancellationToken cancellationToken) =>
+        await operation.RunAsync(null, cancellationToken) is var report && report.Outcome == OperationOutcome.Succeeded
+            ? report
+            : throw new InvalidOperationException($"the {report.Kind} failed: {report.Error}");
+}
