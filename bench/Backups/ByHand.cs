@@ -6,7 +6,8 @@ namespace PgCluster.Bench.Backups;
 /// <summary>The baseline: pgBackRest on the primary's host, with the configuration that its agent has written.</summary>
 internal sealed class ByHand(Site site, PlaygroundServer primary)
 {
-    private string[] Options => [$"--config={primary.DataDirectory}.pgbackrest/pgbackrest.conf", $"--stanza={site.Playground.Name}", "--process-max=2"];
+    private string[] Options =>
+        [$"--config={primary.DataDirectory}.pgbackrest/pgbackrest.conf", $"--stanza={site.Playground.Name}", "--process-max=2"];
 
     public static async Task<ByHand> PrepareAsync(Site site, CancellationToken cancellationToken) =>
         new(site, await site.FindPrimaryAsync(cancellationToken));
@@ -27,12 +28,14 @@ internal sealed class ByHand(Site site, PlaygroundServer primary)
         var clock = Stopwatch.StartNew();
         await site.RunAsync(
             "pgbackrest",
-            [.. Options, $"--pg1-path={directory}", "--type=lsn", $"--target={target}", "--target-action=promote", "--archive-mode=off", "restore"],
+            [.. Options, $"--pg1-path={directory}", "--type=lsn", $"--target={target}", "--target-action=promote", "--archive-mode=off",
+                "restore"],
             cancellationToken);
         await site.RunAsync(control, ["start", "-D", directory, "-l", directory + ".log", "-o", $"-p {port}"], cancellationToken);
         try
         {
-            await site.WaitForAsync($"postgresql://postgres@127.0.0.1:{port}/postgres", "SELECT NOT pg_is_in_recovery()", cancellationToken);
+            await site.WaitForAsync(
+                $"postgresql://postgres@127.0.0.1:{port}/postgres", "SELECT NOT pg_is_in_recovery()", cancellationToken);
             return clock.Elapsed.TotalSeconds;
         }
         finally

@@ -48,7 +48,8 @@ if (arguments.Json)
     {
         bench = "backups",
         machine = BenchOutput.Machine(),
-        results = comparisons.Select(c => new { c.Name, ours = c.Ours.ToJson(), baseline = c.Baseline.ToJson(), ratio = Samples.Round(c.Ratio) }),
+        results = comparisons.Select(
+            c => new { c.Name, ours = c.Ours.ToJson(), baseline = c.Baseline.ToJson(), ratio = Samples.Round(c.Ratio) }),
     });
 }
 else

@@ -23,7 +23,8 @@ internal sealed partial class ClusterConnection
 
     /// <inheritdoc cref="ClusterBackups.TestAsync"/>
     public async Task<BackupTestResult> TestBackupAsync(
-        string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress, CancellationToken cancellationToken) =>
+        string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress,
+        CancellationToken cancellationToken) =>
         await (await BackupsAsync(cancellationToken)).TestAsync(node, label, check, progress, cancellationToken);
 
     /// <inheritdoc cref="ClusterBackups.FindLostWritesAsync"/>
@@ -45,11 +46,13 @@ internal sealed partial class ClusterConnection
     }
 
     /// <inheritdoc cref="ClusterBackups.CompleteRestoreAsync"/>
-    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(CancellationToken cancellationToken) =>
+    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(
+        CancellationToken cancellationToken) =>
         await (await BackupsAsync(cancellationToken)).CompleteRestoreAsync(cancellationToken);
 
     /// <param name="progress">Receives the progress of the recovery.</param>
-    public async Task<PlannedRestore> PrepareAsync(RestoreRequest request, IProgress<string>? progress, CancellationToken cancellationToken) => new(
+    public async Task<PlannedRestore> PrepareAsync(RestoreRequest request, IProgress<string>? progress,
+        CancellationToken cancellationToken) => new(
         await PlanAsync(
             cluster => new RestoreOperation(cluster, request, _time.LocalTimeZone)
             {
@@ -78,7 +81,8 @@ internal sealed class PlannedRestore(RestoreOperation operation) : IOperation<Re
         $"Restore {(Plan.To is null ? $"a side server of cluster '{Plan.Cluster}'" : $"cluster '{Plan.Cluster}'")} to {Details.Target}, "
         + $"from backup {Details.Label} on {Details.Node}. This discards {Details.Discards}. "
         + (Details.ExpectedSeconds is { } seconds
-            ? string.Create(CultureInfo.InvariantCulture, $"The recovery takes about {DurationText.Format(TimeSpan.FromSeconds(Math.Ceiling(seconds)))}")
+            ? string.Create(CultureInfo.InvariantCulture,
+                $"The recovery takes about {DurationText.Format(TimeSpan.FromSeconds(Math.Ceiling(seconds)))}")
             : "The duration is unknown, because no test restore has been run");
 
     public Task<OperationReport> RunAsync(IOperationObserver? observer, CancellationToken cancellationToken) =>

@@ -31,7 +31,8 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
         {
             throw new PgClusterException(Reason.RestoreFailed, string.Create(
                 CultureInfo.InvariantCulture,
-                $"the restore of {backup.Label} needs {needed >> 20} MiB in {data.Work} on {server.Options.NodeName}, but {free >> 20} MiB are free"));
+                $"the restore of {backup.Label} needs {needed >> 20} MiB in {data.Work} on {server.Options.NodeName}, "
+                    + $"but {free >> 20} MiB are free"));
         }
 
         isDelta = isDelta && File.Exists(Path.Combine(data.Location, VersionFile));
@@ -44,7 +45,8 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
             data.Work,
             [
                 "--pg1-path=" + data.Copy, "--set=" + backup.Label, "--type=preserve", "--no-link-all", isDelta ? "--delta" : "--no-delta",
-                .. places.Where(place => place.IsTablespace).Select(place => $"--tablespace-map={Path.GetFileName(place.Link)}={place.Copy}"),
+                .. places.Where(place => place.IsTablespace)
+                    .Select(place => $"--tablespace-map={Path.GetFileName(place.Link)}={place.Copy}"),
                 "restore",
             ],
             progress, cancellationToken);

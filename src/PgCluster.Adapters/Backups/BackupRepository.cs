@@ -40,11 +40,13 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
                 server.Options.DataDirectory,
                 [
                     "--type=" + type switch { BackupType.Full => "full", BackupType.Differential => "diff", _ => "incr" }, "--start-fast",
-                    .. requestId is null ? Array.Empty<string>() : [$"--annotation={CatalogReader.RequestAnnotation}={requestId}"], "backup",
+                    .. requestId is null ? Array.Empty<string>() : [$"--annotation={CatalogReader.RequestAnnotation}={requestId}"],
+                    "backup",
                 ],
                 progress, cancellationToken);
         }
-        catch (PgClusterException) when (ArchiveQueue.Waiting(server.Options.DataDirectory).Order(StringComparer.Ordinal).FirstOrDefault() is { } oldest
+        catch (PgClusterException) when (ArchiveQueue.Waiting(server.Options.DataDirectory).Order(StringComparer.Ordinal)
+            .FirstOrDefault() is { } oldest
             && DataDirectoryProcesses.FindPostmaster(server.Options.DataDirectory) is not null)
         {
             // If the archiver is the cause, pgBackRest reports only a timeout. This call then fails with the real error.
@@ -57,7 +59,8 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
     {
         // The commit must not wait for a standby. A transaction that writes no WAL would not flush its commit record.
         await db.RunAsync(
-            "SELECT set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, 'pgcluster', '')", cancellationToken, ArchiveTimeout);
+            "SELECT set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, 'pgcluster', '')", cancellationToken,
+            ArchiveTimeout);
         var segment = await db.RunAsync("SELECT pg_walfile_name(pg_switch_wal())", cancellationToken, ArchiveTimeout);
         WakeArchiver();
         var began = server.Time.GetTimestamp();

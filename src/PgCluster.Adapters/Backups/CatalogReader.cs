@@ -40,7 +40,8 @@ internal static class CatalogReader
         await engine.QueryAsync(["repo-ls", archive, "--recurse", "--sort=asc"], cancellationToken, path =>
         {
             var name = Path.GetFileName(path);
-            if (name.Split('.') is [{ Length: 8 } digits, "history"] && int.TryParse(digits, NumberStyles.HexNumber, null, out var timeline))
+            if (name.Split('.') is [{ Length: 8 } digits, "history"]
+                && int.TryParse(digits, NumberStyles.HexNumber, null, out var timeline))
             {
                 timelines.Add(timeline);
             }
@@ -61,7 +62,8 @@ internal static class CatalogReader
         var (wal, histories) = (new List<WalRun>(), new List<TimelineHistory>());
         foreach (var (run, file) in runs)
         {
-            using var listing = JsonDocument.Parse(await engine.QueryAsync(["repo-ls", $"{archive}/{file}", "--output=json"], cancellationToken));
+            using var listing = JsonDocument.Parse(
+                await engine.QueryAsync(["repo-ls", $"{archive}/{file}", "--output=json"], cancellationToken));
 
             // The segment may have expired since the listing.
             if (listing.RootElement.TryGetProperty(".", out var entry))
@@ -75,7 +77,8 @@ internal static class CatalogReader
             var name = TimelineHistory.FileName(timeline);
             try
             {
-                histories.Add(TimelineHistory.Parse(timeline, await engine.QueryAsync(["repo-get", $"{archive}/{name}"], cancellationToken)));
+                histories.Add(
+                    TimelineHistory.Parse(timeline, await engine.QueryAsync(["repo-get", $"{archive}/{name}"], cancellationToken)));
             }
             catch (FormatException e)
             {
@@ -111,7 +114,8 @@ internal static class CatalogReader
         var repository = systems.Min(db => db.GetProperty("repo-key").GetInt32());
         var system = systems.Where(db => db.GetProperty("repo-key").GetInt32() == repository).MaxBy(db => db.GetProperty("id").GetInt32());
         var backups = stanza.GetProperty("backup").EnumerateArray().Where(IsOfSystem)
-            .Where(backup => backup.TryGetProperty("lsn", out _) && backup.GetProperty("archive").GetProperty("start").GetString() is not null)
+            .Where(backup => backup.TryGetProperty("lsn", out _)
+                && backup.GetProperty("archive").GetProperty("start").GetString() is not null)
             .ToList();
         var catalog = new BackupCatalog(system.GetProperty("system-id").GetRawText())
         {
@@ -137,7 +141,8 @@ internal static class CatalogReader
         return status.GetProperty("code").GetInt32() is 0 or NoStanza or NoBackup or NoStanzaData
             ? stanza
             : throw new PgClusterException(
-                Reason.BackupFailed, $"could not read the backup repository: {PgBackRest.Explain(status.GetProperty("message").GetString()!)}");
+                Reason.BackupFailed,
+                $"could not read the backup repository: {PgBackRest.Explain(status.GetProperty("message").GetString()!)}");
     }
 
     private static ClusterBackup ToBackup(JsonElement backup)
@@ -167,7 +172,9 @@ internal static class CatalogReader
 
     private static string StartSegmentOf(JsonElement backup) => backup.GetProperty("archive").GetProperty("start").GetString()!;
 
-    /// <summary>The repository does not record wal_segment_size. It is the size at which a backup starts in the segment that it names.</summary>
+    /// <summary>
+    /// The repository does not record wal_segment_size. It is the size at which a backup starts in the segment that it names.
+    /// </summary>
     private static ulong SegmentBytesOf(JsonElement backup)
     {
         var start = Lsn.Parse(backup.GetProperty("lsn").GetProperty("start").GetString()!).Value;

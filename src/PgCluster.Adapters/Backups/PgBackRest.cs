@@ -14,6 +14,9 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
     private const string Program = "pgbackrest";
     private const string ProcessMark = "PGCLUSTER_BACKUP";
 
+    // pgBackRest reports a failed connection as a warning, and then only that it has found no primary.
+    private const string FailedLogin = "unable to check pg";
+
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromMinutes(5);
 
     private readonly PgBackRestConfig _file = new(server, config);
@@ -38,7 +41,8 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
     /// <summary>Runs a short command, and returns its output.</summary>
     /// <param name="takeLine">Receives the output line by line instead.</param>
-    internal Task<string> QueryAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken, Action<string>? takeLine = null) =>
+    internal Task<string> QueryAsync(
+        IReadOnlyList<string> arguments, CancellationToken cancellationToken, Action<string>? takeLine = null) =>
         RunAsync(
             Command(arguments, "warn") with
             {
@@ -70,7 +74,8 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
                     }
 
                     // There is a line for each file, and a warning may be repeated for each.
-                    return line.Split(':', 2)[0].Split(' ')[^1] is "DETAIL" or "INFO" or "WARN";
+                    return line.Split(':', 2)[0].Split(' ')[^1] is "DETAIL" or "INFO" or "WARN"
+                        && !line.Contains(FailedLogin, StringComparison.Ordinal);
                 },
             },
             Timeout.InfiniteTimeSpan, cancellationToken);
@@ -89,7 +94,8 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
             return "the repository cannot be decrypted: the passphrase is wrong or missing, or its info files are damaged";
         }
 
-        var fromError = error[Math.Max(0, error.IndexOf("ERROR: ", StringComparison.Ordinal))..];
+        var login = error.IndexOf(FailedLogin, StringComparison.Ordinal);
+        var fromError = error[Math.Max(0, login >= 0 ? login : error.IndexOf("ERROR: ", StringComparison.Ordinal))..];
         var lines = fromError.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         return string.Join("; ", lines.TakeWhile(line => !line.StartsWith("***", StringComparison.Ordinal)).Distinct().Take(4))
             .Replace("ERROR: ", "", StringComparison.Ordinal);

@@ -3,7 +3,9 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Backups;
 
-/// <summary>The directories of a node's restored copy. They are recorded on disk, so that the next agent can install or remove them.</summary>
+/// <summary>
+/// The directories of a node's restored copy. They are recorded on disk, so that the next agent can install or remove them.
+/// </summary>
 internal sealed class RestorePlaces(ServerInstance server)
 {
     private const string WorkName = "pgcluster-restore";
@@ -38,14 +40,16 @@ internal sealed class RestorePlaces(ServerInstance server)
 
         PrivateDirectory.Create(Data.Work, server.Owner);
         DurableFile.Write(
-            ListFile, string.Concat(places.Skip(1).Select(place => $"{place.Link}\0{place.Location}\n")), ServerInstance.PrivateFile, server.Owner);
+            ListFile, string.Concat(places.Skip(1).Select(place => $"{place.Link}\0{place.Location}\n")), ServerInstance.PrivateFile,
+            server.Owner);
         return Read();
     }
 
     internal IReadOnlyList<BackupLocation> Read() =>
     [
         Data,
-        .. DurableFile.ReadOrEmpty(ListFile, server.Owner).Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split('\0'))
+        .. DurableFile.ReadOrEmpty(ListFile, server.Owner).Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(line => line.Split('\0'))
             .Select(fields => new BackupLocation(fields[1], fields[0]) { WorkName = WorkName }),
     ];
 

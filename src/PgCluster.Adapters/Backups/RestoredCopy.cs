@@ -62,13 +62,15 @@ internal sealed class RestoredCopy : IRestoredCopy
 
     public async Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken)
     {
-        var archived = (await CatalogReader.ReadAsync(_engine, cancellationToken)).Histories.Select(h => TimelineHistory.FileName(h.Timeline));
+        var archived = (await CatalogReader.ReadAsync(_engine, cancellationToken))
+            .Histories.Select(h => TimelineHistory.FileName(h.Timeline));
         await SetPasswordsAsync(cancellationToken);
         await Recovery.StopAsync(cancellationToken);
         var data = await ControlData.ReadAsync(Directory, _server.FindBinDirectory(), _server.Owner, _server.Time, cancellationToken);
         if (data.Control.State != ControlState.ShutDown)
         {
-            throw new PgClusterException(Reason.RestoreFailed, $"the restored server did not shut down cleanly (state {data.Control.State})");
+            throw new PgClusterException(
+                Reason.RestoreFailed, $"the restored server did not shut down cleanly (state {data.Control.State})");
         }
 
         QueueNewTimeline(data, _skipped.Except(archived));
@@ -95,7 +97,8 @@ internal sealed class RestoredCopy : IRestoredCopy
     private async Task SetPasswordsAsync(CancellationToken cancellationToken)
     {
         var options = _server.Options;
-        foreach (var (role, database) in new[] { (options.User, options.Database), (options.ReplicationUser, "replication") }.Where(r => r.Item1.Length > 0))
+        (string Role, string Database)[] logins = [(options.User, options.Database), (options.ReplicationUser, "replication")];
+        foreach (var (role, database) in logins.Where(login => login.Role.Length > 0))
         {
             var name = role.Replace("'", "''", StringComparison.Ordinal);
             var password = (role == options.User ? options.Password : null)
@@ -104,7 +107,8 @@ internal sealed class RestoredCopy : IRestoredCopy
                 $"SELECT format(CASE WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = '{name}') THEN 'ALTER ROLE %I LOGIN' "
                     + $"ELSE 'CREATE ROLE %I LOGIN REPLICATION' END, '{name}')",
                 cancellationToken);
-            await Recovery.QueryAsync("SET TRANSACTION READ WRITE; " + statement + (password is null ? "" : $" PASSWORD '{ScramVerifier.Of(password)}'"), cancellationToken);
+            var clause = password is null ? "" : $" PASSWORD '{ScramVerifier.Of(password)}'";
+            await Recovery.QueryAsync($"SET TRANSACTION READ WRITE; {statement}{clause}", cancellationToken);
         }
     }
 

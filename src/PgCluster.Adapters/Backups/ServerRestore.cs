@@ -23,11 +23,13 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
             : null;
         if (order.Purpose == RecoveryPurposes.Restore)
         {
-            access = access! with { Settings = new Dictionary<string, string>(access.Settings) { ["default_transaction_read_only"] = "on" } };
+            access =
+                access! with { Settings = new Dictionary<string, string>(access.Settings) { ["default_transaction_read_only"] = "on" } };
         }
 
         using var ports = new LoopbackPorts();
-        var copy = await RestoreAsync(choice.Backup, access, access is null ? server.Options.Port : ports.Take(), progress, cancellationToken);
+        var copy = await RestoreAsync(
+            choice.Backup, access, access is null ? server.Options.Port : ports.Take(), progress, cancellationToken);
         try
         {
             progress("replaying WAL");
@@ -76,7 +78,8 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
             new BackupSwap(_places.Data, server.Owner).TakeBack();
             if (_places.PreparedFor != restoreId)
             {
-                throw server.Unavailable($"cannot be replaced: the restored copy in {_places.Data.Work} is gone; run Restore-PgCluster again");
+                throw server.Unavailable(
+                    $"cannot be replaced: the restored copy in {_places.Data.Work} is gone; run Restore-PgCluster again");
             }
 
             // The copy has the configuration of the server that was backed up.
@@ -100,7 +103,8 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
     public IReadOnlyList<string> RemoveReplaced()
     {
         var found = BackupLocation.Find(server.Options.DataDirectory).Select(place => place.Named(ReplacedPrefix))
-            .SelectMany(prefix => Directory.GetDirectories(Path.GetDirectoryName(prefix)!).Where(path => path.StartsWith(prefix, StringComparison.Ordinal)))
+            .SelectMany(prefix => Directory.GetDirectories(Path.GetDirectoryName(prefix)!)
+                .Where(path => path.StartsWith(prefix, StringComparison.Ordinal)))
             .ToList();
         foreach (var directory in found)
         {

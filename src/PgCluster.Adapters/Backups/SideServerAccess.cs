@@ -3,12 +3,15 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Backups;
 
-/// <summary>The settings and pg_hba.conf lines with which a temporary server admits the same TCP clients as the node's own server.</summary>
+/// <summary>
+/// The settings and pg_hba.conf lines with which a temporary server admits the same TCP clients as the node's own server.
+/// </summary>
 internal sealed record SideServerAccess(IReadOnlyDictionary<string, string> Settings, IReadOnlyList<string> Rules)
 {
     private static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file"];
 
-    internal static async Task<SideServerAccess> ReadAsync(ServerInstance server, ServerSettings settings, CancellationToken cancellationToken)
+    internal static async Task<SideServerAccess> ReadAsync(
+        ServerInstance server, ServerSettings settings, CancellationToken cancellationToken)
     {
         var values = new Dictionary<string, string> { ["listen_addresses"] = server.Options.Host };
         if (await settings.ReadConfiguredAsync("ssl", cancellationToken) == "on")
@@ -21,9 +24,12 @@ internal sealed record SideServerAccess(IReadOnlyDictionary<string, string> Sett
         }
 
         // A line that names a file or continues on the next line cannot be moved. Dropping it could expose a later, weaker line.
-        var text = await settings.ReadConfiguredAsync("hba_file", cancellationToken) is { } hba ? DurableFile.ReadOrEmpty(hba, server.Owner) : "";
+        var text = await settings.ReadConfiguredAsync("hba_file", cancellationToken) is { } hba
+            ? DurableFile.ReadOrEmpty(hba, server.Owner)
+            : "";
         return new(values, [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => !line.StartsWith('#'))
-            .TakeWhile(line => !line.StartsWith("include", StringComparison.Ordinal) && !line.Contains('@', StringComparison.Ordinal) && !line.EndsWith('\\'))
+            .TakeWhile(line => !line.StartsWith("include", StringComparison.Ordinal) && !line.Contains('@', StringComparison.Ordinal)
+                && !line.EndsWith('\\'))
             .Where(line => line.StartsWith("host", StringComparison.Ordinal))]);
     }
 }

@@ -4,7 +4,6 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 
@@ -45,7 +44,8 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
 
     internal void NoteStreaming() => _isUnconfirmed = false;
 
-    private async Task<ClusterBackup?> ChooseAsync(UpstreamLink link, IReadOnlyList<BackupLocation> places, CancellationToken cancellationToken)
+    private async Task<ClusterBackup?> ChooseAsync(
+        UpstreamLink link, IReadOnlyList<BackupLocation> places, CancellationToken cancellationToken)
     {
         await engine.KillLeftoversAsync(places[0].Work, cancellationToken);
         var upstream = await link.ReadAsync(cancellationToken);
@@ -70,7 +70,8 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
         while (await files.ReadAsync(cancellationToken))
         {
             DurableFile.Write(
-                Path.Combine(directory, Path.GetFileName(files.GetString(0))), (byte[])files.GetValue(1), ServerInstance.PrivateFile, server.Owner);
+                Path.Combine(directory, Path.GetFileName(files.GetString(0))), (byte[])files.GetValue(1), ServerInstance.PrivateFile,
+                server.Owner);
         }
     }
 

@@ -28,7 +28,8 @@ internal sealed class GrpcBackupAgent(string node, BackupAgent.BackupAgentClient
         (await CallAsync(agent.ReadLostWritesAsync(new() { Id = id, Offset = offset }, cancellationToken: cancellationToken))).Json.Memory;
 
     public async Task<RestoreRecord> ReplaceClusterAsync(OperationToken operation, string id, CancellationToken cancellationToken) => Parse(
-        await CallAsync(agent.ReplaceClusterAsync(new() { Operation = PeerMessages.ToWire(operation), Id = id }, cancellationToken: cancellationToken)),
+        await CallAsync(
+            agent.ReplaceClusterAsync(new() { Operation = PeerMessages.ToWire(operation), Id = id }, cancellationToken: cancellationToken)),
         EngineJson.Default.RestoreRecord);
 
     public async Task<IReadOnlyList<string>> CompleteRestoreAsync(CancellationToken cancellationToken) =>

@@ -35,7 +35,8 @@ internal sealed class BaseBackup(
     /// <summary>Copies the upstream, with the node's own configuration.</summary>
     /// <param name="repository">The source to try first; null for none.</param>
     /// <returns>The data directory of the complete copy, which is not in place yet.</returns>
-    internal async Task<string> CopyAsync(StandbyFromBackup? repository, Action<CopyProgress>? progress, CancellationToken cancellationToken)
+    internal async Task<string> CopyAsync(
+        StandbyFromBackup? repository, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
         _places = BackupLocation.Find(dataDirectory, tablespaces);
@@ -58,7 +59,10 @@ internal sealed class BaseBackup(
                 var (source, environment) = link.ReplicationArguments("pgcluster-clone");
                 await tools.CopyAsync(
                     "pg_basebackup",
-                    [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
+                    [
+                        .. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password",
+                        .. Slot,
+                    ],
                     environment, progress, cancellationToken);
             }
 

@@ -46,7 +46,8 @@ internal sealed class LocalPostgresServer : IPostgresServer
         if (options.Backup is { } backup)
         {
             var engine = new PgBackRest(server, backup);
-            Backups = new(new BackupRepository(server, db, engine, new ArchiveSettings(server, db, settings, engine)), new ServerRestore(server, settings, engine));
+            var archiving = new ArchiveSettings(server, db, settings, engine);
+            Backups = new(new BackupRepository(server, db, engine, archiving), new ServerRestore(server, settings, engine));
             fromBackup = new(server, engine);
         }
 

@@ -9,7 +9,8 @@ internal static class BackupCommand
     /// <summary>Prints progress to standard error.</summary>
     public static IProgress<string> Progress { get; } = new ErrorLines();
 
-    public static Command Create() => new Command("backups", "Lists, takes and tests backups.") { CreateRanges(), CreateNew(), CreateTest() }
+    public static Command Create() =>
+        new Command("backups", "Lists, takes and tests backups.") { CreateRanges(), CreateNew(), CreateTest() }
         .Also("backup").WithList("Lists the backups, oldest first.", async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -68,7 +69,8 @@ internal static class BackupCommand
             {
                 Console.Out.WriteLine(test.Error is { } error
                     ? $"Failed: {test.Label} on {test.Node}: {error}"
-                    : string.Create(CultureInfo.InvariantCulture, $"Passed: {test.Label} was recovered on {test.Node} in {test.RecoverySeconds:0.0} s."));
+                    : string.Create(CultureInfo.InvariantCulture,
+                        $"Passed: {test.Label} was recovered on {test.Node} in {test.RecoverySeconds:0.0} s."));
             }
 
             return test.Passed ? ExitCodes.Done : ExitCodes.Failed;
@@ -77,10 +79,12 @@ internal static class BackupCommand
     }
 
     private static void Show(ParseResult parsed, IReadOnlyList<ClusterBackup> backups) => Output.Rows(
-        parsed, backups, OutputJson.Indented.Backups, ["Label", "Type", "FinishedAt", "RestorableUntil", "Timeline", "DatabaseMiB", "StoredMiB"],
+        parsed, backups, OutputJson.Indented.Backups,
+        ["Label", "Type", "FinishedAt", "RestorableUntil", "Timeline", "DatabaseMiB", "StoredMiB"],
         b =>
         [
-            b.Label, b.Type.ToString(), Text(b.FinishedAt), b.RestorableUntil is { } until ? Text(until) : "not restorable", Text(b.Timeline),
+            b.Label, b.Type.ToString(), Text(b.FinishedAt), b.RestorableUntil is { } until ? Text(until) : "not restorable",
+            Text(b.Timeline),
             Text(b.DatabaseBytes >> 20), Text(b.StoredBytes >> 20),
         ]);
 

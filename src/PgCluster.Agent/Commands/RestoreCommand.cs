@@ -47,7 +47,8 @@ internal static class RestoreCommand
                     OperationOutput.ShowPlan(plan, json);
                     Console.Out.WriteLine($"\n{restore.Change}.");
                 },
-                ShowJson = (report, _) => Output.Json(new(report, request.SideServer ? restore.Server : null), OutputJson.Indented.RestoreOutput),
+                ShowJson = (report, _) =>
+                    Output.Json(new(report, request.SideServer ? restore.Server : null), OutputJson.Indented.RestoreOutput),
                 Question = request.SideServer ? null : restore.Change + ". Continue?",
                 Summary = restore.Summarize,
             }.RunAsync(cancellationToken);

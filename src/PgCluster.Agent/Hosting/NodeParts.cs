@@ -145,7 +145,9 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         Proof = ServerProof.Of(config.Postgres),
         ConnectTimeout = config.Postgres.ConnectTimeout,
         KeepWalLimit = config.Rejoin.KeepWalLimit,
-        Backup = !config.Backup.IsEnabled ? null : config.Backup.Stanza.Length > 0 ? config.Backup : config.Backup with { Stanza = config.Name },
+        Backup = !config.Backup.IsEnabled ? null
+            : config.Backup.Stanza.Length > 0 ? config.Backup
+            : config.Backup with { Stanza = config.Name },
         UpstreamElsewhere = !config.Manager.Has(ManagerCapability.ReplicationControl),
     };
 }

@@ -3,6 +3,7 @@ using System.Text.Json.Serialization.Metadata;
 using Google.Protobuf;
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
+using PgCluster.Agent.Grpc;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;

@@ -18,7 +18,8 @@ public sealed class BackupPgClusterCommand : ClusterCmdlet
         var change = $"Take a backup of type {Type} of cluster '{Session.Cluster}'";
         if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Backup-PgCluster")).Yes)
         {
-            await pipeline.WriteAsync(await Cluster.BackUpAsync(Type, new TextProgress(pipeline, $"Backup of {Session.Cluster}"), cancellationToken));
+            await pipeline.WriteAsync(
+                await Cluster.BackUpAsync(Type, new TextProgress(pipeline, $"Backup of {Session.Cluster}"), cancellationToken));
         }
     }
 }

@@ -59,13 +59,15 @@ public sealed class TestPgBackupCommand : ClusterCmdlet
         }
 
         var result = await Cluster.TestBackupAsync(
-            Node, Label, ScriptBlock is null && file is null ? null : CheckAsync, new TextProgress(pipeline, $"Test restore of {Session.Cluster}"),
+            Node, Label, ScriptBlock is null && file is null ? null : CheckAsync,
+            new TextProgress(pipeline, $"Test restore of {Session.Cluster}"),
             cancellationToken);
         await pipeline.WriteAsync(result);
         if (result.Error is { } error)
         {
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(
-                new PgClusterException(Reason.RestoreFailed, $"the test restore of {result.Label} failed: {error}") { Target = result.Label }));
+            var message = $"the test restore of {result.Label} failed: {error}";
+            await pipeline.WriteErrorAsync(
+                ErrorTable.ToRecord(new PgClusterException(Reason.RestoreFailed, message) { Target = result.Label }));
         }
 
         async Task<string?> CheckAsync(RestoredServer server) =>

@@ -99,7 +99,8 @@ internal sealed class NodeActions(
             case NodeAction.InstallRestore:
                 node.Intend(i => i.Stop());
                 node.Jobs.Start(
-                    JobKinds.Restore, null, (_, token) => node.Backups.Restore.InstallAsync(situation.Restore!.Id, token), cancellationToken);
+                    JobKinds.Restore, null, (_, token) => node.Backups.Restore.InstallAsync(situation.Restore!.Id, token),
+                    cancellationToken);
                 break;
             case NodeAction.FenceOutdated:
                 node.HasRewrittenWal = true;

@@ -271,7 +271,10 @@ internal sealed class NodeContext : AgentContext
 
     private PostgresStatus Judge(PostgresStatus status) =>
         Restore?.Replaces(status) == true
-            ? status with { Evidence = $"the server {Replaced}; {status.Evidence}{(LastFailure is null ? "" : $"; last error: {LastFailure}")}" }
+            ? status with
+            {
+                Evidence = $"the server {Replaced}; {status.Evidence}{(LastFailure is null ? "" : $"; last error: {LastFailure}")}",
+            }
         : Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
             ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
         : WaitsFor is { } why ? status with { Evidence = $"waiting for the cluster to be initialized: {why}; {status.Evidence}" }

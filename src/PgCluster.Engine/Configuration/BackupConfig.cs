@@ -122,7 +122,8 @@ internal sealed record BackupConfig
                 "[backup] requires cluster.manager = \"native\"; schedule pgBackRest with cron or a systemd timer instead");
         }
 
-        if (ConfigFile.Length > 0 && (Repository.Length > 0 ? "repository" : PassphraseFile.Length > 0 ? "passphrase_file" : null) is { } own)
+        if (ConfigFile.Length > 0
+            && (Repository.Length > 0 ? "repository" : PassphraseFile.Length > 0 ? "passphrase_file" : null) is { } own)
         {
             yield return new(
                 ["backup.config_file", $"backup.{own}"],

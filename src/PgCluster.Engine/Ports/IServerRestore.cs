@@ -7,7 +7,8 @@ namespace PgCluster.Engine.Ports;
 internal interface IServerRestore
 {
     /// <summary>Restores a backup, and returns when its temporary server has paused at the order's target.</summary>
-    Task<IRestoredCopy> RecoverAsync(RecoveryOrder order, BackupChoice choice, Action<string> progress, CancellationToken cancellationToken);
+    Task<IRestoredCopy> RecoverAsync(
+        RecoveryOrder order, BackupChoice choice, Action<string> progress, CancellationToken cancellationToken);
 
     /// <summary>Finds the committed changes in the WAL that this node discarded last.</summary>
     /// <param name="backupBefore">Chooses a backup that ended before a WAL position.</param>

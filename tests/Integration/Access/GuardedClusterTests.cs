@@ -60,7 +60,8 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
             var tls = lab.Config.Tls with { CertFile = who.CertFile!, KeyFile = who.KeyFile! };
             using var peers = new Adapters.Peers.GrpcClusterPeers(lab.Config with { Tls = tls }, TimeProvider.System);
             var agent = peers.Backups(await lab.StandbyAsync());
-            return (await Assert.ThrowsAsync<PgClusterException>(() => agent.ReplaceClusterAsync(new("id", "/lock", 1), "none", Token))).Reason;
+            return (await Assert.ThrowsAsync<PgClusterException>(() => agent.ReplaceClusterAsync(new("id", "/lock", 1), "none", Token)))
+                .Reason;
         }
     }
 

@@ -4,6 +4,7 @@ using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Client;
 using PgCluster.Engine.State;
+using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -13,6 +14,8 @@ namespace PgCluster.Tests.Integration.Backups;
 public class BackupLab : ClusterLab
 {
     internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+
+    private string? _playgrounds;
 
     public BackupLab()
     {
@@ -69,6 +72,9 @@ public class BackupLab : ClusterLab
     internal async Task LoseAllHostsAsync()
     {
         await base.DisposeAsync();
+
+        // All playgrounds in one directory have the same system identifier.
+        _playgrounds = NewDirectory("new");
         await InitializeAsync();
     }
 
@@ -144,7 +150,8 @@ public class BackupLab : ClusterLab
 
     /// <summary>The evidence of the failed checks with this name.</summary>
     internal async Task<string> FailedAsync(string check) => string.Join(
-        "\n", (await Cluster.CheckAsync(Token)).Where(c => c.Name.StartsWith(check, StringComparison.Ordinal) && c.Status == CheckStatus.Failed)
+        "\n",
+        (await Cluster.CheckAsync(Token)).Where(c => c.Name.StartsWith(check, StringComparison.Ordinal) && c.Status == CheckStatus.Failed)
             .Select(c => c.Evidence));
 
     /// <summary>The primary's clock, as it prints it. It is more than a second after the end of any earlier backup.</summary>
@@ -163,7 +170,8 @@ public class BackupLab : ClusterLab
         var segment = await WriteAsync("SELECT pg_walfile_name(pg_switch_wal())");
         await Poll.UntilAsync(
             $"{segment} is archived",
-            async () => await WriteAsync($"SELECT pg_stat_file('pg_wal/archive_status/{segment}.ready', true) IS NULL") == "True", Patience);
+            async () => await WriteAsync($"SELECT pg_stat_file('pg_wal/archive_status/{segment}.ready', true) IS NULL") == "True",
+            Patience);
         return segment;
     }
 
@@ -184,7 +192,8 @@ public class BackupLab : ClusterLab
         Patience);
 
     internal Task UntilNoRequestAsync() =>
-        Poll.UntilAsync("the requested backup is taken", async () => await Store.GetAsync(StoreKeys.BackupRequest, Token) is null, Patience);
+        Poll.UntilAsync(
+            "the requested backup is taken", async () => await Store.GetAsync(StoreKeys.BackupRequest, Token) is null, Patience);
 
     internal async Task<string> AskAsync(int port, string sql)
     {
@@ -195,4 +204,6 @@ public class BackupLab : ClusterLab
         await using var command = new NpgsqlCommand(sql, connection);
         return Convert.ToString(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture) ?? "";
     }
+
+    private protected override PlaygroundManager MakeManager() => new(_playgrounds);
 }

@@ -155,8 +155,8 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
             var archiver = Assert.Single(Adapters.Process.ProcessTree.ChildrenTitled(lab.Postmaster(primary).Pid, "archiver"));
             archiver.Signal(UnixSignal.Stop);
             backup = lab.BackUpAsync();
-            await Poll.UntilAsync("the backup has begun", async () =>
-                await lab.WriteAsync("SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'pgBackRest%' AND query LIKE '%pg_%backup%'") != "0");
+            await Poll.UntilAsync("the backup has begun", async () => await lab.WriteAsync(
+                "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'pgBackRest%' AND query LIKE '%pg_%backup%'") != "0");
             var moving = failover == "planned" ? lab.FailOverAsync() : lab.EndPostmasterAsync(primary, UnixSignal.Kill);
             await Poll.UntilAsync("another node is the leader", async () => (await lab.Store.GetLastLeaderAsync(Token))!.Node != primary);
             archiver.Signal(UnixSignal.Continue);
@@ -228,7 +228,8 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     [Fact]
     public async Task The_writes_that_a_failover_gave_up_are_found_with_the_backup()
     {
-        await lab.WriteAsync("CREATE TABLE lost AS SELECT id, 'old' AS note FROM generate_series(1, 9000) id; ALTER TABLE lost ADD PRIMARY KEY (id)");
+        await lab.WriteAsync(
+            "CREATE TABLE lost AS SELECT id, 'old' AS note FROM generate_series(1, 9000) id; ALTER TABLE lost ADD PRIMARY KEY (id)");
         await lab.BackUpAsync();
         var postmaster = lab.Postmaster(await lab.PrimaryAsync());
         foreach (var sender in Adapters.Process.ProcessTree.ChildrenTitled(postmaster.Pid, "walsender"))

@@ -91,13 +91,14 @@ public sealed class RepositoryTests
                 pg1-path={lab.DataOf(node)}
                 pg1-port={lab.PortOf(node)}
                 pg1-user=postgres
+                pg1-socket-path={Path.Combine(lab.Info.Path, "s")}
                 """);
             await lab.AskAsync(lab.PortOf(node), $"ALTER SYSTEM SET archive_command = '{CommandOf(node)}'");
             await lab.AskAsync(lab.PortOf(node), "SELECT pg_reload_conf()");
         }
 
         var primary = await lab.PrimaryAsync();
-        var login = new Dictionary<string, string?> { ["PGHOST"] = "127.0.0.1", ["PGPASSFILE"] = lab.Info.PasswordFile };
+        var login = new Dictionary<string, string?> { ["PGPASSFILE"] = lab.Info.PasswordFile };
         foreach (var verb in new[] { "stanza-create", "backup" })
         {
             await RunAsync(new ProgramCommand("pgbackrest", [$"--config={ConfigOf(primary)}", "--stanza=main", verb])
@@ -106,19 +107,24 @@ public sealed class RepositoryTests
             });
         }
 
-        var written = await File.ReadAllTextAsync(ConfigOf(primary), Token);
         foreach (var node in lab.Names)
         {
             await lab.RestartAgentAsync(
-                node, new(login) { ["PGCLUSTER_BACKUP_CONFIG_FILE"] = ConfigOf(node), ["PGCLUSTER_BACKUP_STANZA"] = "main" });
+                node, new() { ["PGCLUSTER_BACKUP_CONFIG_FILE"] = ConfigOf(node), ["PGCLUSTER_BACKUP_STANZA"] = "main" });
         }
 
+        primary = await lab.PrimaryAsync();
+        var written = await File.ReadAllTextAsync(ConfigOf(primary), Token);
         var own = Assert.Single((await lab.Cluster.GetBackupsAsync(Token)).Backups);
         Assert.StartsWith(own.Label + "_", (await lab.BackUpAsync(BackupType.Incremental)).Label, StringComparison.Ordinal);
         Assert.Null((await lab.TestAsync()).Error);
         Assert.Equal("", await lab.FailedAsync("Backup"));
-        Assert.Equal(CommandOf(await lab.PrimaryAsync()), await lab.WriteAsync("SHOW archive_command"));
+        Assert.Equal(CommandOf(primary), await lab.WriteAsync("SHOW archive_command"));
         Assert.Equal(written, await File.ReadAllTextAsync(ConfigOf(primary), Token));
+
+        BackupLab.WriteSecret(ConfigOf(primary), written.Replace("pg1-user=postgres", "pg1-user=nobody", StringComparison.Ordinal));
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => lab.BackUpAsync());
+        Assert.Contains("\"nobody\"", error.Message, StringComparison.Ordinal);
 
         string ConfigOf(string node) => Path.Combine(lab.Home, node + ".conf");
         string CommandOf(string node) => $"pgbackrest --config={ConfigOf(node)} --stanza=main archive-push %p";
@@ -127,10 +133,16 @@ public sealed class RepositoryTests
     [Fact]
     public async Task The_schedule_takes_and_tests_backups_on_any_primary_and_an_old_backup_fails_the_check()
     {
-        await using var lab = await BackupLab.StartAsync(
-            new() { ["backup.full_interval"] = "7d", ["backup.incremental_interval"] = "30s", ["backup.test_interval"] = "7d", ["backup.max_age"] = "10s" });
+        await using var lab = await BackupLab.StartAsync(new()
+        {
+            ["backup.full_interval"] = "7d",
+            ["backup.incremental_interval"] = "30s",
+            ["backup.test_interval"] = "7d",
+            ["backup.max_age"] = "10s",
+        });
         await Poll.UntilAsync(
-            "a backup is taken and proven", async () => (await BackupRecords.ReadAsync(lab.Store, Token)).Test is not null, BackupLab.Patience);
+            "a backup is taken and proven", async () => (await BackupRecords.ReadAsync(lab.Store, Token)).Test is not null,
+            BackupLab.Patience);
         Assert.Null((await BackupRecords.ReadAsync(lab.Store, Token)).Test!.Error);
 
         await lab.FailOverAsync();

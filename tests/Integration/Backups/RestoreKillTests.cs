@@ -10,7 +10,8 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public static MatrixTheoryData<string, string> Cases => new(["client", "agent", "server"], ["recover", "replace", "start", "reinitialize"]);
+    public static MatrixTheoryData<string, string> Cases =>
+        new(["client", "agent", "server"], ["recover", "replace", "start", "reinitialize"]);
 
     [Theory]
     [MemberData(nameof(Cases))]
@@ -26,7 +27,8 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
         using var client = lab.StartCommandLine("restore", "--to", target, "--yes", "--json");
         var output = client.StandardOutput.ReadToEndAsync(Token);
         string? line;
-        while ((line = await client.StandardError.ReadLineAsync(Token)) is not null && !line.Contains($"\"{step}\"", StringComparison.Ordinal))
+        while ((line = await client.StandardError.ReadLineAsync(Token)) is not null
+            && !line.Contains($"\"{step}\"", StringComparison.Ordinal))
         {
         }
 

@@ -83,7 +83,8 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         var request = new RestoreRequest { SideServer = true, Actor = "it@here" };
         foreach (var (target, rows) in new[]
         {
-            (request with { RestorePoint = "it's here" }, "1"), (request with { To = position }, "2"), (request with { To = "latest" }, "3"),
+            (request with { RestorePoint = "it's here" }, "1"), (request with { To = position }, "2"),
+            (request with { To = "latest" }, "3"),
         })
         {
             var side = await lab.Cluster.PrepareAsync(target, null, Token);
@@ -135,7 +136,8 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
             await lab.StartAgainAsync("agent-" + standby);
         }
 
-        await Poll.UntilAsync("the lease has expired, and both standbys are stopped", async () => await lab.Store.GetLeaderAsync(Token) is null
+        await Poll.UntilAsync(
+            "the lease has expired, and both standbys are stopped", async () => await lab.Store.GetLeaderAsync(Token) is null
             && (await lab.Cluster.GetNodesAsync(Token)).Count(node => node.State == NodeState.Stopped) == 2);
         await Task.Delay(TimeSpan.FromSeconds(10), Token);
         Assert.Equal(primary, (await lab.Store.GetLastLeaderAsync(Token))!.Node);

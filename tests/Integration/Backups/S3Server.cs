@@ -45,7 +45,8 @@ internal sealed class S3Server : IAsyncDisposable
 
         using var ports = new LoopbackPorts();
         var (filer, https) = (ports.Take(), ports.Take());
-        string[] listeners = ["master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port.grpc", "s3.port", "s3.port.grpc"];
+        string[] listeners =
+            ["master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port.grpc", "s3.port", "s3.port.grpc"];
         string[] arguments =
         [
             "server", "-ip=127.0.0.1", $"-dir={home}", "-master.volumeSizeLimitMB=64", "-volume.max=30", $"-filer.port={filer}", "-s3",

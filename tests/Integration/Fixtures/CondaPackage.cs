@@ -29,11 +29,13 @@ internal static class CondaPackage
         var home = await ServerProcess.CreateAsync("conda");
         var folder = Path.Combine(home.DirectoryPath, "package");
         string[] arguments =
-            ["create", "--yes", "--quiet", "--always-copy", "--prefix", folder, "--override-channels", "--channel", "conda-forge", .. packages];
+            ["create", "--yes", "--quiet", "--always-copy", "--prefix", folder, "--override-channels", "--channel", "conda-forge",
+                .. packages];
         try
         {
             await ProgramRunner.RunCheckedAsync(
-                new ProgramCommand("micromamba", arguments), Reason.PlaygroundFailed, _timeout, TimeProvider.System, CancellationToken.None);
+                new ProgramCommand("micromamba", arguments), Reason.PlaygroundFailed, _timeout, TimeProvider.System,
+                CancellationToken.None);
         }
         catch (Exception e) when (e is PgClusterException or Win32Exception)
         {

@@ -46,7 +46,8 @@ public sealed class RestoreRuleTests
     [InlineData("9", 1, false)]
     public void A_restore_into_a_new_cluster_replaces_only_that_cluster(string system, int timeline, bool isReplaced) => Assert.Equal(
         isReplaced,
-        (_restore with { ReplacedIdentifier = "8" }).Replaces(new() { State = NodeState.Stopped, SystemIdentifier = system, Timeline = timeline }));
+        (_restore with { ReplacedIdentifier = "8" })
+            .Replaces(new() { State = NodeState.Stopped, SystemIdentifier = system, Timeline = timeline }));
 
     private static NodeSituation Situation(string node, NodeRole role, int timeline, bool runs)
     {

@@ -8,7 +8,8 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
 {
     public Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) => RepositoryReader.SurveyAsync(node, cancellationToken);
 
-    public Task StartRecoveryAsync(RecoveryOrder order, CancellationToken cancellationToken) => recovery.StartAsync(order, cancellationToken);
+    public Task StartRecoveryAsync(RecoveryOrder order, CancellationToken cancellationToken) =>
+        recovery.StartAsync(order, cancellationToken);
 
     public Task<RecoveryState?> GetRecoveryAsync(CancellationToken cancellationToken) => Task.FromResult(recovery.State);
 
@@ -59,7 +60,8 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
     private async Task CommitAsync(IRestoredCopy copy, RestoreRecord record, OperationToken operation, CancellationToken cancellationToken)
     {
         var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
-        if ((state.Leader?.Node ?? record.Node) != record.Node || recovery.NextTimeline(state) > record.Timeline || state.Cluster is not { } cluster)
+        if ((state.Leader?.Node ?? record.Node) != record.Node || recovery.NextTimeline(state) > record.Timeline
+            || state.Cluster is not { } cluster)
         {
             throw Stale("a failover happened during the restore");
         }

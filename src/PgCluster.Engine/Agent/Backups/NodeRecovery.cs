@@ -85,7 +85,8 @@ internal sealed partial class NodeRecovery(NodeContext node)
     }, cancellationToken);
 
     /// <summary>Call it only while the node's own server runs with current data, so that no restore still needs the copy.</summary>
-    public Task RemoveLeftoversAsync(CancellationToken cancellationToken) => _hasRemovedLeftovers ? Task.CompletedTask : ExclusivelyAsync(async () =>
+    public Task RemoveLeftoversAsync(CancellationToken cancellationToken) =>
+        _hasRemovedLeftovers ? Task.CompletedTask : ExclusivelyAsync(async () =>
     {
         if (!_hasRemovedLeftovers)
         {
@@ -112,8 +113,10 @@ internal sealed partial class NodeRecovery(NodeContext node)
             {
                 RecoveryPurposes.Restore => RestoreAsync(order, cancellationToken),
                 RecoveryPurposes.LostWrites => FindLostWritesAsync(order, cancellationToken),
-                RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest => TestAsync(order, cancellationToken),
-                _ => throw new PgClusterException(Reason.NotSupportedHere, $"the agent of {node.Self.Name} is too old for a {order.Purpose}"),
+                RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest =>
+                    TestAsync(order, cancellationToken),
+                _ => throw new PgClusterException(
+                    Reason.NotSupportedHere, $"the agent of {node.Self.Name} is too old for a {order.Purpose}"),
             });
             node.UpdateBackupState(state => state with { SideServerPort = _copy?.Server.Port });
             _state = _state! with { Progress = null, Server = _copy?.Server };
@@ -166,11 +169,13 @@ internal sealed partial class NodeRecovery(NodeContext node)
         var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
         var choice = BackupChoice.For(order, survey);
         var (startedAt, began) = node.History.Now;
-        var result = new BackupTestResult { Label = choice.Backup.Label, Node = node.Self.Name, StartedAt = startedAt, Bytes = choice.Bytes };
+        var result =
+            new BackupTestResult { Label = choice.Backup.Label, Node = node.Self.Name, StartedAt = startedAt, Bytes = choice.Bytes };
         try
         {
             _copy = await node.Backups.Restore.RecoverAsync(order, choice, Report, cancellationToken);
-            result = result with { RecoveredLsn = _copy.Server.RecoveredLsn, RecoverySeconds = node.Time.GetElapsedTime(began).TotalSeconds };
+            result =
+                result with { RecoveredLsn = _copy.Server.RecoveredLsn, RecoverySeconds = node.Time.GetElapsedTime(began).TotalSeconds };
             Report("running pg_amcheck");
             await _copy.CheckAsync(cancellationToken);
         }

@@ -34,13 +34,16 @@ internal sealed class ClusterBackups(ClusterScope cluster)
         try
         {
             var isQueued = false;
-            await WaitAsync(async () => !(isQueued = isQueued || await TryQueueAsync(request, cancellationToken))
-                || (await BackupRecords.ReadAsync(cluster.Store, cancellationToken)).Request?.Id == request.Id, progress, cancellationToken);
+            await WaitAsync(IsPendingAsync, progress, cancellationToken);
+
+            async Task<bool> IsPendingAsync() => !(isQueued = isQueued || await TryQueueAsync(request, cancellationToken))
+                || (await BackupRecords.ReadAsync(cluster.Store, cancellationToken)).Request?.Id == request.Id;
         }
         catch
         {
             await ((Task)cluster.Store.CommitAsync(
-                [new StoreCondition.ValueIs(StoreKeys.BackupRequest, request.ToJson())], [new StoreOperation.Delete(StoreKeys.BackupRequest)],
+                [new StoreCondition.ValueIs(StoreKeys.BackupRequest, request.ToJson())],
+                [new StoreOperation.Delete(StoreKeys.BackupRequest)],
                 CancellationToken.None)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
@@ -59,7 +62,8 @@ internal sealed class ClusterBackups(ClusterScope cluster)
     /// <param name="label">Null for the newest backup.</param>
     /// <param name="check">The caller's own checks, which return their error or null.</param>
     public async Task<BackupTestResult> TestAsync(
-        string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress, CancellationToken cancellationToken)
+        string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress,
+        CancellationToken cancellationToken)
     {
         node = node is null ? await ChooseTesterAsync(cancellationToken) : cluster.Config.Node(cluster.Config.NodeNamed(node)).Name;
         var order = new RecoveryOrder(NewId(), check is null ? RecoveryPurposes.Test : RecoveryPurposes.ScriptedTest) { Label = label };
@@ -98,14 +102,16 @@ internal sealed class ClusterBackups(ClusterScope cluster)
 
     /// <summary>Removes the side servers and the replaced data directories of all nodes.</summary>
     /// <returns>What was removed, and the nodes that could not be asked.</returns>
-    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(CancellationToken cancellationToken)
+    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(
+        CancellationToken cancellationToken)
     {
         var view = await ObserveAsync(cancellationToken);
         NodeOf(view);
         List<string> removed = [];
         foreach (var node in view.Nodes.Where(node => node.Backup is not null))
         {
-            removed.AddRange((await cluster.Peers.Backups(node.Name).CompleteRestoreAsync(cancellationToken)).Select(one => $"{node.Name}: {one}"));
+            removed.AddRange(
+                (await cluster.Peers.Backups(node.Name).CompleteRestoreAsync(cancellationToken)).Select(one => $"{node.Name}: {one}"));
         }
 
         return (removed, [.. view.Nodes.Where(node => !node.Answers).Select(node => node.Name)]);
@@ -120,7 +126,8 @@ internal sealed class ClusterBackups(ClusterScope cluster)
 
     private string NewId() => Guid.CreateVersion7(cluster.Time.GetUtcNow()).ToString("n");
 
-    private Task<ClusterView> ObserveAsync(CancellationToken cancellationToken) => new ClusterObserver(cluster).ObserveAsync(cancellationToken);
+    private Task<ClusterView> ObserveAsync(CancellationToken cancellationToken) =>
+        new ClusterObserver(cluster).ObserveAsync(cancellationToken);
 
     /// <summary>A report in etcd outlives its agent by agent.state_ttl.</summary>
     private async Task<string> ChooseTesterAsync(CancellationToken cancellationToken)

@@ -9,21 +9,25 @@ namespace PgCluster.Engine.Operations;
 internal static class RestoreChecks
 {
     /// <param name="other">An unfinished recovery on the node that this restore cannot continue; null for none.</param>
-    public static IEnumerable<PreflightCheck> OfRecovery(NodeObservation node, RecoveryOrder order, BackupSurvey survey, RecoveryOrder? other)
+    public static IEnumerable<PreflightCheck> OfRecovery(
+        NodeObservation node, RecoveryOrder order, BackupSurvey survey, RecoveryOrder? other)
     {
         yield return other is not null
             ? new("RestoreNode", CheckStatus.Failed, $"{node.Name} has an unfinished {other.Purpose} with another target",
                 "wait for it, or run Complete-PgClusterRestore to cancel it and remove its server", Reason.LockHeld)
             : PostgresVersions.MajorOf(node.Postgres?.ServerVersion) is { } major && major != survey.MajorVersion
                 ? new("RestoreNode", CheckStatus.Failed,
-                    string.Create(CultureInfo.InvariantCulture, $"the backup is of PostgreSQL {survey.MajorVersion}, but {node.Name} has version {major}"),
+                    string.Create(CultureInfo.InvariantCulture,
+                        $"the backup is of PostgreSQL {survey.MajorVersion}, but {node.Name} has version {major}"),
                     "restore into a cluster with the same major version")
             : new("RestoreNode", CheckStatus.Passed, $"{node.Name} restores the backup next to its data directory");
 
-        foreach (var range in survey.Ranges.Where(r => order.Timeline is null && !r.IsCurrent && r.From <= order.Time && order.Time <= r.To))
+        foreach (var range in survey.Ranges.Where(
+            r => order.Timeline is null && !r.IsCurrent && r.From <= order.Time && order.Time <= r.To))
         {
             yield return new("RestoreTimeline", CheckStatus.Warning,
-                string.Create(CultureInfo.InvariantCulture, $"the abandoned timeline {range.Timeline} also covers this time, and may have other data"),
+                string.Create(CultureInfo.InvariantCulture,
+                    $"the abandoned timeline {range.Timeline} also covers this time, and may have other data"),
                 "specify that timeline to restore its data instead");
         }
     }
@@ -40,7 +44,8 @@ internal static class RestoreChecks
         foreach (var node in view.Nodes.Where(n => n.Backup is null))
         {
             yield return node.Answers
-                ? new("RestoreAgents", CheckStatus.Failed, $"the agent of {node.Name} has no backup repository, or is too old for a restore",
+                ? new(
+                    "RestoreAgents", CheckStatus.Failed, $"the agent of {node.Name} has no backup repository, or is too old for a restore",
                     "give every node the same [backup] section and the same version")
                 : node.Name == view.Leader?.Node
                     ? new("RestoreAgents", CheckStatus.Failed, $"the agent of the leader {node.Name} does not respond",

@@ -41,7 +41,9 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
 
         // A second call continues with the server that the first one left, so what was inspected is what replaces the cluster.
         var running = await Peers.Backups(node.Name).GetRecoveryAsync(cancellationToken) is { } state
-            && state is { Progress: not null } or { Server: not null } && state.Order.Purpose != RecoveryPurposes.ScheduledTest ? state : null;
+            && state is { Progress: not null } or { Server: not null } && state.Order.Purpose != RecoveryPurposes.ScheduledTest
+                ? state
+                : null;
         var continues = running is not null && running.Order with { Id = order.Id } == order;
         var test = view.Store.HasQuorum ? (await BackupRecords.ReadAsync(Store, cancellationToken)).Test : null;
         var assessed = view.Judged(OperationKinds.Restore,
@@ -60,7 +62,8 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             Bytes = choice.Bytes,
             ExpectedSeconds = server is not null ? 0 : test is { Bytes: > 0 } ? test.RecoverySeconds * choice.Bytes / test.Bytes : null,
             Discards = request.SideServer ? "nothing"
-                : node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier ? $"all current data of cluster {view.Cluster}"
+                : node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier
+                    ? $"all current data of cluster {view.Cluster}"
                 : $"every commit after {(server is null ? target : $"{server.RecoveredLsn}, where the side server has stopped")}",
             Operation = assessed,
         };
@@ -78,7 +81,9 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         var node = Details.Node;
         var watch = new RecoveryWatch(Cluster, node, order.Id);
         Step("recover",
-            continues ? $"continue with the side server on {node}" : $"restore backup {Details.Label} into a side server, up to {Details.Target}",
+            continues
+                ? $"continue with the side server on {node}"
+                : $"restore backup {Details.Label} into a side server, up to {Details.Target}",
             [node], UnlimitedTimeout, async ct =>
             {
                 await (continues ? Task.CompletedTask : Peers.Backups(node).StartRecoveryAsync(order, ct));
@@ -103,7 +108,8 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             _hasStarted = true;
             return evidence;
         });
-        Step("reinitialize", "wait until the standbys are reinitialized (synchronous commits wait for the first)", standbys, UnlimitedTimeout,
+        Step("reinitialize", "wait until the standbys are reinitialized (synchronous commits wait for the first)", standbys,
+            UnlimitedTimeout,
             ct => _hasStarted ? WaitAsync(standbys, NodeRole.Standby, ct) : Task.FromResult("skipped, because there is no primary"));
     }
 
@@ -136,7 +142,9 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         if (_record is null)
         {
             var state = await ClusterState.ReadAsync(Store, Config, cancellationToken);
-            _record = state.Restore?.Id == Plan.Id ? state.Restore : throw (state.Lock?.Key == Token.LockKey ? error! : error!.AsUndoSafe());
+            _record = state.Restore?.Id == Plan.Id
+                ? state.Restore
+                : throw (state.Lock?.Key == Token.LockKey ? error! : error!.AsUndoSafe());
         }
 
         return string.Create(CultureInfo.InvariantCulture, $"the restored data is on timeline {_record.Timeline}");
@@ -145,7 +153,8 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     /// <summary>Reads the reports in etcd, which outlast the restart of an agent.</summary>
     private async Task<string> WaitAsync(string[] nodes, NodeRole role, CancellationToken cancellationToken)
     {
-        var record = _record ?? throw new PgClusterException(Reason.NeedsOperator, "it is unknown whether the restore was recorded in etcd");
+        var record = _record
+            ?? throw new PgClusterException(Reason.NeedsOperator, "it is unknown whether the restore was recorded in etcd");
         var busyAt = Time.GetTimestamp();
         while (true)
         {
@@ -162,7 +171,8 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             if (Time.GetElapsedTime(busyAt) > IdleLimit)
             {
                 throw new PgClusterException(
-                    Reason.NodeNotReady, $"{first} does not run with the restored data: {report?.Postgres.Evidence ?? "its agent is down"}");
+                    Reason.NodeNotReady,
+                    $"{first} does not run with the restored data: {report?.Postgres.Evidence ?? "its agent is down"}");
             }
 
             await Task.Delay(PollInterval, Time, cancellationToken);

@@ -9,7 +9,8 @@ internal static class BackupCheckup
     // For a repository that responds more slowly, the leader's last survey is used.
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(10);
 
-    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
+        ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
     {
         if (!cluster.Config.Backup.IsEnabled && view.Nodes.All(node => node.Backup is null))
         {
@@ -20,11 +21,13 @@ internal static class BackupCheckup
         {
             var records = await BackupRecords.ReadAsync(cluster.Store, cancellationToken);
             records = records with { Status = await RefreshAsync(cluster, view, records.Status, cancellationToken) };
-            return [.. BackupHealth.Check(cluster.Config.Backup, records, cluster.Time.GetUtcNow()), .. OfArchiver(view, records.Status), .. OfNodes(view)];
+            return [.. BackupHealth.Check(cluster.Config.Backup, records, cluster.Time.GetUtcNow()), .. OfArchiver(view, records.Status),
+                .. OfNodes(view)];
         }
         catch (PgClusterException e)
         {
-            return [new("BackupRepository", CheckStatus.Failed, $"the backups could not be checked: {e.Message}", "restore etcd first", e.Reason)];
+            return [new("BackupRepository", CheckStatus.Failed, $"the backups could not be checked: {e.Message}", "restore etcd first",
+                e.Reason)];
         }
     }
 

@@ -25,7 +25,9 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
 
         // The position of a restore point is unknown, so only the oldest backup is certain to precede it.
         var (chosenRange, chosen) = order.RestorePoint is null ? candidates[^1] : candidates[0];
-        var next = order.Time is null ? null : survey.Backups.FirstOrDefault(b => chosenRange.Backups.Contains(b.Label) && !Precedes(b, order));
+        var next = order.Time is null
+            ? null
+            : survey.Backups.FirstOrDefault(b => chosenRange.Backups.Contains(b.Label) && !Precedes(b, order));
         return new(chosen, chosenRange, Lsn.Parse(chosen.StartLsn).BytesBehind(order.Lsn ?? Lsn.Parse(next?.StopLsn ?? chosenRange.ToLsn)));
     }
 
@@ -49,8 +51,8 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
             : ($"no backup{(order.Label is null ? "" : $" named {order.Label}")} reaches the target", "choose a target within a range");
         var ranges = survey.Ranges.Select(range => string.Create(
             CultureInfo.InvariantCulture,
-            $"; timeline {range.Timeline}{(range.IsCurrent ? "" : " (abandoned)")} can be restored from {RestorableRanges.Text(range.From)} "
-                + $"({range.FromLsn}) to {RestorableRanges.Text(range.To)} ({range.ToLsn})"));
+            $"; timeline {range.Timeline}{(range.IsCurrent ? "" : " (abandoned)")} can be restored "
+                + $"from {RestorableRanges.Text(range.From)} ({range.FromLsn}) to {RestorableRanges.Text(range.To)} ({range.ToLsn})"));
         return new(Reason.PreflightFailed, what + string.Concat(ranges)) { Remedy = remedy };
     }
 }

@@ -83,13 +83,17 @@ internal static class BackupHealth
         var isOverdue = config.TestInterval > TimeSpan.Zero && now - (test?.StartedAt ?? status.FirstBackupAt) > config.TestInterval * 2;
         if (test is null)
         {
-            return new(Name, isOverdue ? CheckStatus.Failed : CheckStatus.Warning, "no backup has been restored in a test", "run Test-PgBackup");
+            return new(
+                Name, isOverdue ? CheckStatus.Failed : CheckStatus.Warning, "no backup has been restored in a test", "run Test-PgBackup");
         }
 
         var evidence = $"the test restore of {test.Label} at {RestorableRanges.Text(test.StartedAt)}";
-        var range = status.Newest?.Label == test.Label ? $", so no time after {RestorableRanges.Text(status.Newest.FinishedAt)} is proven" : "";
+        var range = status.Newest?.Label == test.Label
+            ? $", so no time after {RestorableRanges.Text(status.Newest.FinishedAt)} is proven"
+            : "";
         return test.Error is { } error
-            ? new(Name, CheckStatus.Failed, $"{evidence} failed{range}: {error}", "correct the cause, take a full backup, and run Test-PgBackup")
+            ? new(Name, CheckStatus.Failed, $"{evidence} failed{range}: {error}",
+                "correct the cause, take a full backup, and run Test-PgBackup")
             : isOverdue ? new(Name, CheckStatus.Failed, $"{evidence} is older than twice backup.test_interval", "run Test-PgBackup")
             : new(Name, CheckStatus.Passed, $"{evidence} passed");
     }

@@ -3,7 +3,9 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
-/// <summary>Decides when a backup or a test restore is due. The repository is the record of past backups, so no failover loses one.</summary>
+/// <summary>
+/// Decides when a backup or a test restore is due. The repository is the record of past backups, so no failover loses one.
+/// </summary>
 internal static class BackupSchedule
 {
     /// <summary>The longest wait after a failure.</summary>
@@ -13,7 +15,8 @@ internal static class BackupSchedule
     public static BackupType? DueBackup(BackupConfig config, BackupSurvey survey, BackupFailure? failure, DateTimeOffset now)
     {
         var intervals = new[] { config.FullInterval, config.IncrementalInterval }.Where(interval => interval > TimeSpan.Zero).ToList();
-        if (intervals.Count == 0 || (now - failure?.At).GetValueOrDefault(TimeSpan.MaxValue).Duration() < intervals.Append(RetryInterval).Min())
+        if (intervals.Count == 0
+            || (now - failure?.At).GetValueOrDefault(TimeSpan.MaxValue).Duration() < intervals.Append(RetryInterval).Min())
         {
             return null;
         }

@@ -43,7 +43,8 @@ internal static class RestorableRanges
     private static IEnumerable<RestorableRange> Along(BackupCatalog catalog, TimelineHistory line, Lsn? archived)
     {
         var size = catalog.SegmentBytes;
-        var reaches = catalog.Backups.Where(backup => IsOn(line, backup)).Select(backup => (Backup: backup, End: Walk(catalog, line, backup)))
+        var reaches = catalog.Backups.Where(backup => IsOn(line, backup))
+            .Select(backup => (Backup: backup, End: Walk(catalog, line, backup)))
             .Where(one => one.End.Missing * size >= Lsn.Parse(one.Backup.StopLsn).Value);
         foreach (var range in reaches.GroupBy(one => one.End, one => one.Backup))
         {
@@ -67,7 +68,8 @@ internal static class RestorableRanges
         }
     }
 
-    private static bool IsOn(TimelineHistory line, ClusterBackup backup) => line.TimelineBefore(Lsn.Parse(backup.StopLsn)) == backup.Timeline;
+    private static bool IsOn(TimelineHistory line, ClusterBackup backup) =>
+        line.TimelineBefore(Lsn.Parse(backup.StopLsn)) == backup.Timeline;
 
     /// <summary>At a timeline switch, only the newer timeline has the complete segment.</summary>
     private static int TimelineOf(TimelineHistory line, ulong segment, ulong size) => line.TimelineBefore(new Lsn((segment + 1) * size));
@@ -97,7 +99,8 @@ internal static class RestorableRanges
 
         foreach (var backup in catalog.Backups.Where(b => IsOn(current, b) && !own.Exists(range => range.Backups.Contains(b.Label))))
         {
-            yield return $"backup {backup.Label} of {Text(backup.FinishedAt)} cannot be restored, because its WAL is missing from the archive";
+            yield return $"backup {backup.Label} of {Text(backup.FinishedAt)} cannot be restored, "
+                + "because its WAL is missing from the archive";
         }
     }
 
@@ -106,10 +109,12 @@ internal static class RestorableRanges
         foreach (var history in catalog.Histories.Where(h => h.Switches.Count > 0))
         {
             var isOwn = current.Switches.Any(ended => ended.Timeline == history.Timeline) || history.Timeline == current.Timeline;
-            if (history.Timeline > current.Timeline || (isOwn && !history.Switches.SequenceEqual(current.Switches.Take(history.Switches.Count))))
+            if (history.Timeline > current.Timeline
+                || (isOwn && !history.Switches.SequenceEqual(current.Switches.Take(history.Switches.Count))))
             {
+                var fork = history.ForkFrom(current)?.Lsn ?? history.Switches[^1].Lsn;
                 yield return $"the archive has {TimelineHistory.FileName(history.Timeline)} of another server, "
-                    + $"so a recovery that follows the latest timeline loses the WAL after {history.ForkFrom(current)?.Lsn ?? history.Switches[^1].Lsn}";
+                    + $"so a recovery that follows the latest timeline loses the WAL after {fork}";
             }
         }
 

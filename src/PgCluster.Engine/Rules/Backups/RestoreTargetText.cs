@@ -36,8 +36,10 @@ internal static partial class RestoreTargetText
             ? new TimeSpan(Number("hours"), Number("minutes"), 0) * (parts["sign"].Value == "-" ? -1 : 1)
             : TimeSpan.Zero;
         var date = default(DateOnly);
-        if (!TimeOnly.TryParse(parts["time"].Value.Replace(',', '.'), CultureInfo.InvariantCulture, out var clock) || offset.Duration().TotalHours > 14
-            || (hasDate && (!DateOnly.TryParseExact(parts["date"].Value, "yyyy-M-d", CultureInfo.InvariantCulture, default, out date) || date.Year is < 1970 or > 9000)))
+        if (!TimeOnly.TryParse(parts["time"].Value.Replace(',', '.'), CultureInfo.InvariantCulture, out var clock)
+            || offset.Duration().TotalHours > 14
+            || (hasDate && (!DateOnly.TryParseExact(parts["date"].Value, "yyyy-M-d", CultureInfo.InvariantCulture, default, out date)
+                || date.Year is < 1970 or > 9000)))
         {
             throw Invalid($"invalid target '{text}'; expected a time such as 14:03, 2026-03-01 14:03:22 or 2026-03-01 14:03:22+01, "
                 + "a WAL position such as 0/3000060, or latest");
@@ -45,7 +47,9 @@ internal static partial class RestoreTargetText
 
         // A time of day means its most recent occurrence.
         var today = (hasZone ? now.ToOffset(offset) : TimeZoneInfo.ConvertTime(now, zone)).DateTime;
-        var local = hasDate ? date.ToDateTime(clock) : today.Date.AddDays(clock.ToTimeSpan() > today.TimeOfDay ? -1 : 0) + clock.ToTimeSpan();
+        var local = hasDate
+            ? date.ToDateTime(clock)
+            : today.Date.AddDays(clock.ToTimeSpan() > today.TimeOfDay ? -1 : 0) + clock.ToTimeSpan();
         if (!hasZone && (zone.IsAmbiguousTime(local) || zone.IsInvalidTime(local)))
         {
             throw Invalid($"'{text}' is ambiguous or does not exist in the time zone {zone.Id}, because the clocks changed; "
