@@ -58,6 +58,7 @@ internal static class CommandTree
             RepairCommand.Create(),
             BackupCommand.Create(),
             RestoreCommand.Create(),
+            RestoreCommand.CreateComplete(),
             LostWritesCommand.Create(),
             AttachCommand.Create(),
             MaintenanceCommand.Create(),

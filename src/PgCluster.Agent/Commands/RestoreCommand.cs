@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster restore</c>.</summary>
+/// <summary><c>pgcluster restore</c> and <c>pgcluster complete-restore</c>.</summary>
 internal static class RestoreCommand
 {
     public static Command Create()
@@ -17,7 +17,7 @@ internal static class RestoreCommand
         var side = new Option<bool>("--side-server") { Description = "Leave the cluster as it is, and start a read-only server." };
         var command = new Command("restore", "Restores the cluster, or a read-only side server, to a point in time.")
         {
-            to, point, timeline, label, side, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes, CreateComplete(),
+            to, point, timeline, label, side, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -56,10 +56,11 @@ internal static class RestoreCommand
         return command;
     }
 
-    private static Command CreateComplete()
+    public static Command CreateComplete()
     {
         const string Change = "remove the side servers, and the data directories that restores have replaced";
-        var command = new Command("complete", "Removes the data directory that a restore has replaced, and all side servers.").WithDryRun();
+        var command = new Command("complete-restore", "Removes the data directory that a restore has replaced, and all side servers.")
+            .WithDryRun();
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

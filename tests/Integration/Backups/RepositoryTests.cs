@@ -1,4 +1,7 @@
+using System.Collections.Concurrent;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Events;
+using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -44,7 +47,7 @@ public sealed class RepositoryTests
     }
 
     [Fact]
-    public async Task A_full_repository_fails_the_backup_and_the_check_with_the_range_that_is_lost()
+    public async Task A_full_repository_fails_the_backup_and_the_check_and_is_notified()
     {
         Assert.SkipUnless(OsAccount.IsRoot, "only root can mount");
         await using var lab = await BackupLab.StartAsync([]);
@@ -61,6 +64,7 @@ public sealed class RepositoryTests
             await lab.WriteAsync("SELECT pg_switch_wal()");
             await Poll.UntilAsync("the check fails", async () => await lab.FailedAsync("BackupWal") != "");
             Assert.Matches("archive_command fails on pg0., so no time after .* UTC", await lab.FailedAsync("BackupWal"));
+            Assert.Contains("No space left on device", (await FirstNotificationAsync(lab)).Evidence, StringComparison.Ordinal);
             Assert.True(postmaster.IsRunning);
 
             File.Delete(filler);
@@ -152,6 +156,21 @@ public sealed class RepositoryTests
             BackupLab.Patience);
         await Poll.UntilAsync("the backup is too old", async () => await lab.FailedAsync("BackupAge") != "", BackupLab.Patience);
         Assert.Equal("", await lab.FailedAsync("BackupWal"));
+    }
+
+    private static async Task<ClusterEvent> FirstNotificationAsync(BackupLab lab)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
+        var events = new ConcurrentQueue<ClusterEvent>();
+        var monitor = new SafetyMonitor(
+            "test", lab.Store, _ => Task.FromResult((lab.Config, (IClusterPeers)lab.Peers)), TimeProvider.System);
+        var running = monitor.RunAsync(events.Enqueue, stop.Token);
+        await Poll.UntilAsync("the problem is reported", () => events.Any(IsProblem), BackupLab.Patience);
+        await stop.CancelAsync();
+        await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return events.First(IsProblem);
+
+        static bool IsProblem(ClusterEvent e) => e is { Condition: ClusterCondition.BackupProblem, Resolved: false };
     }
 
     private static Task<string> RunAsync(string program, params string[] arguments) => RunAsync(new ProgramCommand(program, arguments));

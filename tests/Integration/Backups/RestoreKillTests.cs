@@ -27,8 +27,7 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
         using var client = lab.StartCommandLine("restore", "--to", target, "--yes", "--json");
         var output = client.StandardOutput.ReadToEndAsync(Token);
         string? line;
-        while ((line = await client.StandardError.ReadLineAsync(Token)) is not null
-            && !line.Contains($"\"{step}\"", StringComparison.Ordinal))
+        while ((line = await client.StandardError.ReadLineAsync(Token)) is not null && line != $"step {step} Run")
         {
         }
 

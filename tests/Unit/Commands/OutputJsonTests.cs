@@ -86,6 +86,11 @@ public sealed class OutputJsonTests
             return isFull ? new Guid("01234567-89ab-cdef-0123-456789abcdef") : Guid.Empty;
         }
 
+        if (type == typeof(IReadOnlyDictionary<string, string>))
+        {
+            return isFull ? new Dictionary<string, string?> { ["OrderId"] = "1", ["note"] = null } : [];
+        }
+
         if (type.IsPrimitive)
         {
             return isFull ? Convert.ChangeType(1.5, type, null) : Activator.CreateInstance(type);

@@ -102,6 +102,7 @@ internal sealed class SafetyMonitor(
                     .Select(c => c.Evidence),
                 .. facts.Reports.Where(r => r.Backup?.Problem is not null).Select(r => $"{r.Name}: {r.Backup!.Problem}"),
                 .. facts.Primaries.Where(r => r.Postgres.ArchiverFailing).Select(r => $"archive_command fails on {r.Name}"),
+                .. records.Status?.Failure is { } failure ? [$"the last backup failed: {failure.Error}"] : (string[])[],
             ];
             return [new(ClusterCondition.BackupProblem, problems.Length > 0, string.Join("; ", problems))];
         }

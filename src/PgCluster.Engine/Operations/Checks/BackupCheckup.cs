@@ -20,9 +20,13 @@ internal static class BackupCheckup
         try
         {
             var records = await BackupRecords.ReadAsync(cluster.Store, cancellationToken);
-            records = records with { Status = await RefreshAsync(cluster, view, records.Status, cancellationToken) };
-            return [.. BackupHealth.Check(cluster.Config.Backup, records, cluster.Time.GetUtcNow()), .. OfArchiver(view, records.Status),
-                .. OfNodes(view)];
+            var status = await RefreshAsync(cluster, view, records.Status, cancellationToken);
+            var checks = BackupHealth.Check(cluster.Config.Backup, records with { Status = status }, cluster.Time.GetUtcNow());
+            return
+            [
+                .. ReferenceEquals(status, records.Status) ? checks.Select(check => AsOf(check, status)) : checks,
+                .. OfArchiver(view, status), .. OfNodes(view),
+            ];
         }
         catch (PgClusterException e)
         {
@@ -50,6 +54,16 @@ internal static class BackupCheckup
             return limit.IsOver ? stored : new(cluster.Time.GetUtcNow()) { Error = e.Message };
         }
     }
+
+    private static PreflightCheck AsOf(PreflightCheck check, BackupStatus? stored) =>
+        check is { Name: "BackupRepository", Status: CheckStatus.Passed }
+            ? check with
+            {
+                Status = CheckStatus.Warning,
+                Evidence = $"the repository could not be read in time; the results are of {RestorableRanges.Text(stored!.SurveyedAt)}",
+                Remedy = "check that the primary is running, and the speed of its access to the repository",
+            }
+            : check;
 
     private static IEnumerable<PreflightCheck> OfArchiver(ClusterView view, BackupStatus? status)
     {
