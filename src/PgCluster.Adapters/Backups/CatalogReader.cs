@@ -28,7 +28,8 @@ internal static class CatalogReader
 
     private static async Task<BackupCatalog> ReadCatalogAsync(PgBackRest engine, CancellationToken cancellationToken)
     {
-        var (catalog, archiveId) = ParseInfo(await engine.QueryAsync(["info", "--output=json"], cancellationToken));
+        // With the default timeout, pgBackRest retries an unreachable repository for minutes.
+        var (catalog, archiveId) = ParseInfo(await engine.QueryAsync(["--io-timeout=10", "info", "--output=json"], cancellationToken));
         if (archiveId is null)
         {
             return catalog;
