@@ -113,11 +113,13 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         Assert.Empty(Directory.GetDirectories(Path.Combine(lab.Info.Path, primary), "*.pgcluster-restore"));
     }
 
-    [Fact]
+    [Theory]
     [Trait("Run", "all")]
-    public async Task A_standby_that_was_down_during_a_restore_is_not_elected()
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_standby_that_was_down_during_a_restore_is_not_elected_but_can_repeat_it(bool repeats)
     {
-        await lab.WriteAsync("CREATE TABLE absent AS SELECT 1 AS id");
+        await lab.WriteAsync("DROP TABLE IF EXISTS absent; CREATE TABLE absent AS SELECT 1 AS id");
         await lab.BackUpAsync();
         var before = await lab.NowAsync();
         await lab.WriteAsync("DELETE FROM absent");
@@ -141,6 +143,11 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
             && (await lab.Cluster.GetNodesAsync(Token)).Count(node => node.State == NodeState.Stopped) == 2);
         await Task.Delay(TimeSpan.FromSeconds(10), Token);
         Assert.Equal(primary, (await lab.Store.GetLastLeaderAsync(Token))!.Node);
+
+        if (repeats)
+        {
+            Assert.Contains((await lab.RestoreAsync(before)).Details.Node, standbys);
+        }
 
         await lab.StartAgainAsync("agent-" + primary);
         await lab.UntilAllAsync("SELECT count(*) FROM absent", "1");
