@@ -10,12 +10,13 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Backups;
 
-/// <summary>A cluster with an encrypted repository and no schedule.</summary>
+/// <summary>A cluster with an encrypted repository and no schedule. With PGCLUSTER_TEST_S3=1, a class fixture uses S3.</summary>
 public class BackupLab : ClusterLab
 {
     internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     private string? _playgrounds;
+    private S3Server? _s3;
 
     public BackupLab()
     {
@@ -30,17 +31,17 @@ public class BackupLab : ClusterLab
 
     internal string PassphraseFile => Path.Combine(Home, "passphrase");
 
-    private Dictionary<string, string> Options { get; init; } = [];
+    private Dictionary<string, string>? Options { get; set; }
 
     internal string[] Names => [.. Config.Nodes.Select(node => node.Name)];
 
     internal string Repository => Config.Backup.Repository;
 
-    internal string Archive => Directory.GetDirectories(Directory.GetDirectories(Path.Combine(Repository, "archive")).Single()).Single();
+    internal RepositoryFiles Files => new(this);
 
     protected override bool Backup => true;
 
-    protected override Dictionary<string, string> Settings => new(Options.UnionBy(
+    protected override Dictionary<string, string> Settings => new((Options ?? []).UnionBy(
         new Dictionary<string, string>
         {
             ["synchronous.mode"] = "availability",
@@ -61,9 +62,21 @@ public class BackupLab : ClusterLab
         return lab;
     }
 
+    public override async ValueTask InitializeAsync()
+    {
+        if (Options is null && Environment.GetEnvironmentVariable("PGCLUSTER_TEST_S3") == "1")
+        {
+            _s3 = await S3Server.StartAsync();
+            Options = _s3.Options;
+        }
+
+        await base.InitializeAsync();
+    }
+
     public override async ValueTask DisposeAsync()
     {
         await base.DisposeAsync();
+        await (_s3?.DisposeAsync() ?? ValueTask.CompletedTask);
         Directory.Delete(Home, recursive: true);
         GC.SuppressFinalize(this);
     }

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -15,7 +14,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.BackUpAsync();
         await lab.WriteAsync("CREATE TABLE proven AS SELECT generate_series(1, 500) AS id");
         await lab.ArchiveSegmentAsync();
-        var before = Digest(lab.Repository);
+        var before = await lab.Files.DescribeAsync();
 
         string? rows = null;
         var test = await lab.Cluster.TestBackupAsync(null, null, async server =>
@@ -27,7 +26,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
 
         Assert.Equal((null, "500"), (test.Error, rows));
         Assert.NotEqual(await lab.PrimaryAsync(), test.Node);
-        Assert.Equal(before, Digest(lab.Repository));
+        Assert.Equal(before, await lab.Files.DescribeAsync());
         Assert.Contains(await lab.Cluster.CheckAsync(Token), check => check is { Name: "BackupProven", Status: CheckStatus.Passed });
         Assert.True((await lab.PlanAsync("latest")).Details.ExpectedSeconds > 0);
     }
@@ -43,13 +42,13 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.ArchiveSegmentAsync();
         await Poll.UntilAsync("the archive has no gap", async () => await lab.FailedAsync("BackupWal") == "");
 
-        using (new Hidden(Directory.GetFiles(lab.Archive, segment + "-*", SearchOption.AllDirectories).Single(), lab.Home))
+        await lab.Files.WithoutAsync((await lab.Files.FindAsync(segment + "-")).Single(), async () =>
         {
             Assert.Matches($"{segment} is missing from the archive, so no time after .* UTC", await lab.FailedAsync("BackupWal"));
             Assert.Equal(segment, (await lab.Cluster.GetBackupsAsync(Token)).Ranges[^1].MissingSegment);
             await Assert.ThrowsAsync<PgClusterException>(() => lab.PlanAsync(inGap));
             await Assert.ThrowsAsync<PgClusterException>(() => lab.PlanAsync("latest"));
-        }
+        });
 
         Assert.Equal("", await lab.FailedAsync("BackupWal"));
     }
@@ -60,18 +59,14 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.BackUpAsync();
         await lab.FailOverAsync();
         await lab.ArchiveSegmentAsync();
-        var history = Directory.GetFiles(lab.Archive, "*.history").Max()!;
-        using (new Hidden(history, lab.Home))
-        {
-            await Poll.UntilAsync("the check fails", async () =>
-                (await lab.FailedAsync("BackupWal")).Contains($"{Path.GetFileName(history)} is missing", StringComparison.Ordinal));
-        }
+        var history = (await lab.Files.FindAsync(".history")).Last(path => path.StartsWith("archive/", StringComparison.Ordinal));
+        await lab.Files.WithoutAsync(history, () => Poll.UntilAsync("the check fails", async () =>
+            (await lab.FailedAsync("BackupWal")).Contains($"{Path.GetFileName(history)} is missing", StringComparison.Ordinal)));
 
-        var foreign = Path.Combine(lab.Archive, "000000F0.history");
-        File.Copy(history, foreign);
-        BackupLab.Account?.Own(foreign);
+        var foreign = Path.Combine(Path.GetDirectoryName(history)!, "000000F0.history");
+        await lab.Files.WriteAsync(foreign, await lab.Files.ReadAsync(history));
         var evidence = await lab.FailedAsync("BackupWal");
-        File.Delete(foreign);
+        await lab.Files.DeleteAsync(foreign);
         Assert.Contains("000000F0.history of another server", evidence, StringComparison.Ordinal);
     }
 
@@ -79,11 +74,10 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     public async Task A_damaged_backup_fails_its_test_the_check_and_a_restore()
     {
         var backup = await lab.BackUpAsync();
-        var bundle = Directory.GetFiles(lab.Repository, "*", SearchOption.AllDirectories)
-            .Where(file => file.Contains(backup.Label + "/bundle/", StringComparison.Ordinal)).MaxBy(file => new FileInfo(file).Length)!;
-        var bytes = await File.ReadAllBytesAsync(bundle, Token);
+        var bundle = (await lab.Files.FindAsync(backup.Label + "/bundle/"))[0];
+        var bytes = await lab.Files.ReadAsync(bundle);
         Array.Clear(bytes, bytes.Length / 2, 4096);
-        await File.WriteAllBytesAsync(bundle, bytes, Token);
+        await lab.Files.WriteAsync(bundle, bytes);
         var postmaster = lab.Postmaster(await lab.PrimaryAsync());
 
         Assert.Contains("pgBackRest failed", (await lab.TestAsync()).Error, StringComparison.Ordinal);
@@ -101,6 +95,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     [InlineData("mount", "does not exist on")]
     public async Task An_unusable_repository_gives_its_cause_and_leaves_the_cluster_alone(string fault, string cause)
     {
+        Assert.SkipWhen(fault == "mount" && lab.Config.Backup.S3 is not null, "the repository is not a directory");
         await lab.BackUpAsync();
         var postmaster = lab.Postmaster(await lab.PrimaryAsync());
         try
@@ -187,12 +182,9 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         var repair = new RepairRequest { Node = standby, Method = RepairMethod.Clone, Actor = "it@here" };
         await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(repair, Token));
         await lab.WaitUntilSoundAsync();
-        var stored = Directory.GetFiles(lab.Repository, "*.zst", SearchOption.AllDirectories)
-            .Single(file => file.EndsWith($"{backup.Label}/pg_data/{relation}.zst", StringComparison.Ordinal));
-        using (new Hidden(stored, lab.Home))
-        {
-            await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(repair, Token));
-        }
+        await lab.Files.WithoutAsync(
+            (await lab.Files.FindAsync($"{backup.Label}/pg_data/{relation}.zst")).Single(),
+            async () => await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(repair, Token)));
 
         await lab.UntilAllAsync("SELECT count(*) FROM unchanged", "100000");
         await lab.UntilAllAsync("SELECT count(*) FROM later", "700");
@@ -262,28 +254,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         var texts = await lab.ReadPublicTextsAsync();
         Assert.Contains(texts, text => text.Contains("archive-push", StringComparison.Ordinal));
         Assert.DoesNotContain(texts, text => text.Contains(lab.Passphrase[..24], StringComparison.Ordinal));
-        var info = Directory.GetFiles(lab.Repository, "backup.info", SearchOption.AllDirectories).Single();
-        Assert.StartsWith("Salted__", await File.ReadAllTextAsync(info, Token), StringComparison.Ordinal);
-    }
-
-    private static string[] Digest(string directory) => [.. Directory.GetFiles(directory, "*", SearchOption.AllDirectories)
-        .Order(StringComparer.Ordinal).Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}")];
-
-    /// <summary>Moves a file away until it is disposed.</summary>
-    private sealed class Hidden : IDisposable
-    {
-        private readonly (string From, string To) _move;
-
-        public Hidden(string file, string directory)
-        {
-            _move = (file, Path.Combine(directory, Path.GetFileName(file)));
-            File.Move(_move.From, _move.To);
-        }
-
-        public void Dispose()
-        {
-            File.Move(_move.To, _move.From);
-            BackupLab.Account?.Own(_move.From);
-        }
+        var info = await lab.Files.ReadAsync((await lab.Files.FindAsync("/backup.info"))[0]);
+        Assert.Equal("Salted__"u8, info.AsSpan(0, 8));
     }
 }

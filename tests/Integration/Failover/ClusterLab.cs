@@ -61,7 +61,7 @@ public class ClusterLab : IAsyncLifetime
 
     public static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public async ValueTask InitializeAsync()
+    public virtual async ValueTask InitializeAsync()
     {
         _manager = MakeManager();
         var options = new PlaygroundOptions
