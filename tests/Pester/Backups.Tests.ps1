@@ -69,7 +69,7 @@ Describe 'orders' { It 'has its rows' { psql -XAt -h $Server.Host -p $Server.Por
         $backup = Invoke-Program backups new --type differential --json | ConvertFrom-Json
         (Invoke-Program backups --json | ConvertFrom-Json).label | Should -Be (Get-PgBackup).Label
         (Invoke-Program backups test --json | ConvertFrom-Json).label | Should -Be $backup.label
-        (Invoke-Program backups ranges --json | ConvertFrom-Json).isCurrent | Should -BeTrue
+        (Invoke-Program backups ranges --json | ConvertFrom-Json).is_current | Should -BeTrue
         (Invoke-Program restore --to latest --dry-run --json | ConvertFrom-Json).label | Should -Be $backup.label
     }
 }

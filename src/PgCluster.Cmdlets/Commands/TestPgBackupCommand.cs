@@ -14,7 +14,7 @@ public sealed class TestPgBackupCommand : ClusterCmdlet
         $global:LASTEXITCODE = 0
         $output = $Server | ForEach-Object { & $Script $Server }
         if ($LASTEXITCODE) { throw "a program exited with code $LASTEXITCODE" }
-        if ($output | Where-Object { $_ -is [bool] -and -not $_ }) { throw 'the script block returned $false' }
+        if (@($output).Where({ $_ -is [bool] -and -not $_ }).Count) { throw 'the script block returned $false' }
         """;
 
     private const string RunPester = """

@@ -37,7 +37,7 @@ public class BackupLab : ClusterLab
 
     internal string Repository => Config.Backup.Repository;
 
-    internal RepositoryFiles Files => new(this);
+    internal RepositoryFiles Files => new(this, _s3);
 
     protected override bool Backup => true;
 

@@ -3,29 +3,32 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Tests.Integration.Backups;
 
 /// <summary>The encrypted files of a lab's repository, whether it is a directory or on S3.</summary>
-internal sealed class RepositoryFiles(BackupLab lab)
+internal sealed class RepositoryFiles(BackupLab lab, S3Server? s3)
 {
     /// <summary>The size and time of every file.</summary>
-    internal Task<string> DescribeAsync() => RunAsync("repo-ls --recurse --sort=asc --output=json");
+    internal Task<string> DescribeAsync() => ListAsync("--output=json");
 
     /// <summary>The paths that contain this text, in ascending order.</summary>
     internal async Task<string[]> FindAsync(string part) =>
-        [.. (await RunAsync("repo-ls --recurse --sort=asc")).Split('\n').Where(path => path.Contains(part, StringComparison.Ordinal))];
+        [.. (await ListAsync("--output=text")).Split('\n').Where(path => path.Contains(part, StringComparison.Ordinal))];
 
-    internal async Task<byte[]> ReadAsync(string path)
-    {
-        await RunAsync($"repo-get --raw {path} >{Scratch}");
-        return await File.ReadAllBytesAsync(Scratch, CancellationToken.None);
-    }
+    internal Task<byte[]> ReadAsync(string path) =>
+        s3?.SendAsync(HttpMethod.Get, path) ?? File.ReadAllBytesAsync(Path.Combine(lab.Repository, path));
 
-    /// <summary>Call <see cref="ReadAsync"/> first, which creates the scratch file for the servers' user.</summary>
     internal async Task WriteAsync(string path, byte[] content)
     {
-        await File.WriteAllBytesAsync(Scratch, content, CancellationToken.None);
-        await RunAsync($"repo-put --raw {path} <{Scratch}");
+        if (s3 is not null)
+        {
+            await s3.SendAsync(HttpMethod.Put, path, content);
+            return;
+        }
+
+        await File.WriteAllBytesAsync(Path.Combine(lab.Repository, path), content);
+        BackupLab.Account?.Own(Path.Combine(lab.Repository, path));
     }
 
-    internal Task DeleteAsync(string path) => RunAsync($"repo-rm {path}");
+    internal Task DeleteAsync(string path) =>
+        s3?.SendAsync(HttpMethod.Delete, path) ?? Task.Run(() => File.Delete(Path.Combine(lab.Repository, path)));
 
     /// <summary>Runs an action while a file is missing.</summary>
     internal async Task WithoutAsync(string path, Func<Task> action)
@@ -42,10 +45,9 @@ internal sealed class RepositoryFiles(BackupLab lab)
         }
     }
 
-    private string Scratch => Path.Combine(lab.Home, "file");
-
-    private Task<string> RunAsync(string command) => ProgramRunner.RunCheckedAsync(
-        new ProgramCommand("sh", ["-c", $"pgbackrest --config={lab.DataOf("pg01")}.pgbackrest/pgbackrest.conf {command}"])
+    private Task<string> ListAsync(string output) => ProgramRunner.RunCheckedAsync(
+        new ProgramCommand(
+            "pgbackrest", [$"--config={lab.DataOf("pg01")}.pgbackrest/pgbackrest.conf", "repo-ls", "--recurse", "--sort=asc", output])
         {
             Account = BackupLab.Account, WorkingDirectory = "/",
         },

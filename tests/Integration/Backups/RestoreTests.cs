@@ -130,7 +130,7 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
             await lab.KillAsync("agent-" + standby);
         }
 
-        await lab.RestoreAsync(before);
+        var first = await lab.RestoreAsync(before);
         await lab.KillAsync("agent-" + primary);
         await lab.EndPostmasterAsync(primary, UnixSignal.Kill);
         foreach (var standby in standbys)
@@ -146,7 +146,9 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
 
         if (repeats)
         {
-            Assert.Contains((await lab.RestoreAsync(before)).Details.Node, standbys);
+            var request = new RestoreRequest { To = before, Timeline = first.Details.Timeline, Actor = "it@here" };
+            await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(request, null, Token));
+            Assert.Contains(await lab.PrimaryAsync(), standbys);
         }
 
         await lab.StartAgainAsync("agent-" + primary);

@@ -11,6 +11,7 @@ internal sealed class S3Server : IAsyncDisposable
     private const string KeyId = "pgcluster";
 
     private readonly ServerProcess _process;
+    private readonly HttpClient _filer = new(new SocketsHttpHandler { UseProxy = false });
 
     private S3Server(ServerProcess process) => _process = process;
 
@@ -30,7 +31,20 @@ internal sealed class S3Server : IAsyncDisposable
 
     internal Task StopAsync() => _process.StopAsync((int)UnixSignal.Kill);
 
-    public ValueTask DisposeAsync() => _process.DisposeAsync();
+    /// <summary>Reads, writes or deletes a file of the repository through the filer, which needs no signature.</summary>
+    internal async Task<byte[]> SendAsync(HttpMethod method, string path, byte[]? content = null)
+    {
+        using var request = new HttpRequestMessage(method, "clusters/shop/" + path);
+        request.Content = content is null ? null : new ByteArrayContent(content);
+        using var response = await _filer.SendAsync(request);
+        return await response.EnsureSuccessStatusCode().Content.ReadAsByteArrayAsync();
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _filer.Dispose();
+        return _process.DisposeAsync();
+    }
 
     private async Task RunAsync(string weed)
     {
@@ -58,12 +72,12 @@ internal sealed class S3Server : IAsyncDisposable
         Options["backup.s3_secret_file"] = secretFile;
         Options["backup.s3_ca_file"] = tls.CaFile!;
 
-        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        _filer.BaseAddress = new($"http://127.0.0.1:{filer}/buckets/backups/");
         await Poll.UntilAsync("the bucket is created", async () =>
         {
             try
             {
-                using var response = await http.PostAsync(new Uri($"http://127.0.0.1:{filer}/buckets/backups/"), null);
+                using var response = await _filer.PostAsync(_filer.BaseAddress, null);
                 return response.IsSuccessStatusCode;
             }
             catch (HttpRequestException)

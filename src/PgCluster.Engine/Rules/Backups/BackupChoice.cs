@@ -35,10 +35,10 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
     private static bool Precedes(ClusterBackup backup, RecoveryOrder order) =>
         !(order.Time < backup.FinishedAt.AddSeconds(1)) && !(order.Lsn < Lsn.Parse(backup.StopLsn));
 
-    /// <summary>A running primary archives its current segment before the recovery begins.</summary>
+    /// <summary>A running primary archives its current segment before the recovery begins. File times have whole seconds.</summary>
     private static bool Reaches(RestorableRange range, RecoveryOrder order, BackupSurvey survey) =>
         (survey.IsLive && range is { IsCurrent: true, MissingSegment: null })
-        || (!(order.Time > range.To) && !(order.Lsn >= Lsn.Parse(range.ToLsn)));
+        || (!(order.Time >= range.To.AddSeconds(1)) && !(order.Lsn >= Lsn.Parse(range.ToLsn)));
 
     private static PgClusterException Refusal(RecoveryOrder order, BackupSurvey survey, RestorableRange? last)
     {
@@ -48,7 +48,8 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
             : last is { MissingSegment: { } missing } && order.Label is null
                 ? ($"the end of the WAL cannot be reached, because segment {missing} is missing from the archive",
                     $"specify the backup {last.Backups[^1]} to restore the WAL up to the gap, or run Backup-PgCluster")
-            : ($"no backup{(order.Label is null ? "" : $" named {order.Label}")} reaches the target", "choose a target within a range");
+            : ($"no backup{(order.Label is null ? "" : $" named {order.Label}")} reaches the target",
+                "choose a target within a range; for a range of an abandoned timeline, also specify that timeline");
         var ranges = survey.Ranges.Select(range => string.Create(
             CultureInfo.InvariantCulture,
             $"; timeline {range.Timeline}{(range.IsCurrent ? "" : " (abandoned)")} can be restored "
