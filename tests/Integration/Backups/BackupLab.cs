@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.State;
 using PgCluster.Playground;
@@ -93,8 +94,7 @@ public class BackupLab : ClusterLab
 
     internal static void WriteSecret(string file, string secret)
     {
-        File.WriteAllText(file, secret + "\r\n");
-        File.SetUnixFileMode(file, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        DurableFile.Write(file, secret + "\r\n", ServerInstance.PrivateFile);
         Account?.Own(file);
     }
 
