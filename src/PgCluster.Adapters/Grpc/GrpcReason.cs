@@ -51,7 +51,7 @@ internal static class GrpcReason
             or Reason.NeedsOperator or Reason.MissingProgram or Reason.PlaygroundFailed or Reason.SwitchoverNotReady or Reason.StaleDatabase
             or Reason.SchemaChanged or Reason.DataRejected or Reason.HostUnreachable or Reason.HostSetupFailed
             or Reason.VerificationFailed or Reason.NoSuitableNode or Reason.NotInitialized or Reason.ForeignServer or Reason.ForeignAgent
-            or Reason.NodeNeeded
+            or Reason.NodeNeeded or Reason.BackupFailed or Reason.RestoreFailed
             => StatusCode.FailedPrecondition,
         Reason.StoreFull => StatusCode.ResourceExhausted,
         Reason.NotPermitted => StatusCode.PermissionDenied,
