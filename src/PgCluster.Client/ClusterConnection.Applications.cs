@@ -9,13 +9,16 @@ internal sealed partial class ClusterConnection
     /// <param name="database">Null for postgres.database.</param>
     /// <param name="user">Null to leave the role out.</param>
     /// <param name="caFile">The CA's file on the application's host; null for tls.ca_file, where the poolers offer TLS.</param>
+    /// <param name="readOnly">True for the poolers' read-only entry of that database.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the configuration has no pooler.</exception>
     public async Task<(string Text, IReadOnlyList<string> Warnings)> GetConnectionStringAsync(
-        ClientDriver driver, string? database, string? user, string? caFile, CancellationToken cancellationToken)
+        ClientDriver driver, string? database, string? user, string? caFile, bool readOnly, CancellationToken cancellationToken)
     {
         var poolers = await GetPoolersAsync(cancellationToken);
         var config = _sites.Last.Config;
-        var advice = ConnectionAdvice.For(driver, config, poolers, new ClientLogin(database ?? config.Postgres.Database, user, caFile));
+        database ??= config.Postgres.Database;
+        var advice = ConnectionAdvice.For(
+            driver, config, poolers, new ClientLogin(readOnly ? ConnectionAdvice.ReadEntryOf(database, poolers) : database, user, caFile));
         return (advice.ConnectionString, advice.Warnings);
     }
 }

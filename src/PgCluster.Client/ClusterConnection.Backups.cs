@@ -58,7 +58,7 @@ internal sealed partial class ClusterConnection
             {
                 Progress = progress, Certificate = CertificateNames.Read(_file.Tls.CertFile),
             },
-            needs: (ManagerCapability.ServerControl, Backups), cancellationToken));
+            needs: (ManagerCapability.ServerControl, Backups, ManagerTask.Other), cancellationToken));
 
     private async Task<ClusterBackups> BackupsAsync(CancellationToken cancellationToken)
     {

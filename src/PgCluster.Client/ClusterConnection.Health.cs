@@ -1,5 +1,6 @@
 using PgCluster.Adapters;
 using PgCluster.Engine.Agent;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
@@ -28,6 +29,7 @@ internal sealed partial class ClusterConnection
     /// <exception cref="PgClusterException">The store does not answer.</exception>
     public async Task<QuorumStatus> GetQuorumAsync(CancellationToken cancellationToken)
     {
+        Require(ManagerCapability.Agents, "the vote of the health observers");
         var site = await _sites.NowAsync(cancellationToken);
         return HealthRows.Quorum(site.Config, await site.Health.ReadAsync(cancellationToken));
     }
@@ -113,6 +115,25 @@ internal sealed partial class ClusterConnection
         }).Concat(await backups).Concat(await certificates).ToArray();
     }
 
+    /// <summary>
+    /// Identifies the process whose restart shows that a node was restarted: its agent, or else its server. Null while it is down.
+    /// </summary>
+    internal async Task<(int Pid, DateTimeOffset StartedAt)?> FindProcessAsync(string node, CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken);
+        if (site.Agentless is not null)
+        {
+            return (await site.Observer.ObserveNodesAsync(cancellationToken)).First(n => n.Name == node).Manager?.StartedAt is { } started
+                ? (0, started)
+                : null;
+        }
+
+        return (await site.Daemons.ListAsync(cancellationToken))
+            .Daemons.FirstOrDefault(d => d.Name == $"supervise-{node}" && d.State == DaemonState.Running) is { } agent
+            ? (agent.Pid, agent.StartedAt)
+            : null;
+    }
+
     /// <summary>The way to the nodes' logs and to their test messages.</summary>
     public async Task<ClusterDiagnostics> GetDiagnosticsAsync(CancellationToken cancellationToken)
     {
@@ -125,6 +146,11 @@ internal sealed partial class ClusterConnection
 
     private static async Task<ConsensusView?> ReadConsensusAsync(ClusterSite site, CancellationToken cancellationToken)
     {
+        if (site.Agentless is not null)
+        {
+            return null;
+        }
+
         try
         {
             var observers = await site.Health.ReadAsync(cancellationToken);

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -42,6 +43,9 @@ internal sealed partial class ClusterConnection
     }
 
     // The route reads the members itself, under the cluster's lock: a copy may take hours. Keepers are called by address.
-    private PoolerRoute OpenRoute(Redirect redirect, MoveServers servers, string holder, bool back) =>
-        new(_store, _sites.Last.Peers, _file, _time, redirect, holder, back) { Servers = servers };
+    private PoolerRoute OpenRoute(Redirect redirect, MoveServers servers, string holder, bool back)
+    {
+        Require(ManagerCapability.Agents, "repointing the poolers in a database move");
+        return new(_store, _sites.Last.Peers, _file, _time, redirect, holder, back) { Servers = servers };
+    }
 }

@@ -20,18 +20,25 @@ internal sealed partial class ClusterConnection
 
     public async Task<IOperation<RepairPlan>> PrepareAsync(RepairRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new RepairOperation(cluster, request with { Node = Named(request.Node) }),
-        needs: null, cancellationToken);
+        needs: (ManagerCapability.Agents, "repairing a node", ManagerTask.Repair), cancellationToken);
 
     public async Task<IOperation> PrepareAsync(RestartRequest request, CancellationToken cancellationToken)
     {
         RestartRequest Resolved() => request with { Nodes = request.Nodes?.Select(Named).ToArray() };
         var restart = await PlanAsync(
             cluster => new RestartOperation(cluster, Resolved()),
-            needs: (ManagerCapability.ServerControl, "restarting PostgreSQL"), cancellationToken);
+            needs: (ManagerCapability.ServerControl, "restarting PostgreSQL", ManagerTask.Restart), cancellationToken);
         return DelegatedOperation.Of(restart, order => order with { Restart = Resolved() });
     }
 
     public async Task<IOperation<NodeSuspension?>> PrepareAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
+    {
+        Require(ManagerCapability.Agents, "taking a node out of service", ManagerTask.ChangeNode);
+        return await PrepareDrainAsync(request, cancellationToken);
+    }
+
+    /// <summary>Takes a node out of service under any manager. Without agents, only this connection knows that it is.</summary>
+    internal async Task<IOperation<NodeSuspension?>> PrepareDrainAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
     {
         NodeSuspensionRequest Resolved() => request with { Node = Named(request.Node) };
         var suspension = await PlanAsync(cluster => new NodeSuspensionOperation(cluster, Resolved()), needs: null, cancellationToken);
@@ -40,23 +47,31 @@ internal sealed partial class ClusterConnection
 
     public async Task<IOperation> PrepareAsync(DaemonUpgradeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new DaemonUpgradeOperation(cluster, request),
-        needs: null, cancellationToken);
+        needs: (ManagerCapability.Agents, "upgrading the daemons", ManagerTask.Other), cancellationToken);
+
+    public async Task<IOperation> PrepareAsync(ReleaseRequest request, CancellationToken cancellationToken) => await PlanAsync(
+        cluster => new ReleaseOperation(cluster, request),
+        needs: (ManagerCapability.Membership, "releasing the cluster", ManagerTask.Other), cancellationToken);
 
     public async Task<IOperation> PrepareAsync(InitializeRequest request, CancellationToken cancellationToken) => await PlanAsync(
-        cluster => new InitializeOperation(cluster, request with { Primary = Named(request.Primary) }),
-        needs: (ManagerCapability.Membership, "initialization"), cancellationToken);
+        ClusterOperation (cluster) => request.FromPatroni
+            ? AdoptFromPatroni(cluster, request)
+            : new InitializeOperation(cluster, request with { Primary = Named(request.Primary) }),
+        needs: (ManagerCapability.Membership, "initialization", ManagerTask.Initialize), cancellationToken);
 
     public async Task<IOperation> PrepareAsync(AddNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new AddNodeOperation(cluster, _file, request),
-        needs: (ManagerCapability.Membership, "adding a node"), cancellationToken);
+        needs: (ManagerCapability.Membership, "adding a node", ManagerTask.ChangeMembers), cancellationToken);
 
     public async Task<IOperation> PrepareAsync(SetNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
-        cluster => new SetNodeOperation(cluster, _file, request with { Name = Named(request.Name) }),
-        needs: (ManagerCapability.Membership, "changing a node"), cancellationToken);
+        cluster => new SetNodeOperation(
+            cluster, _file,
+            request with { Name = Named(request.Name), ReplicateFrom = request.ReplicateFrom?.Select(Named).Distinct().ToArray() }),
+        needs: (ManagerCapability.Membership, "changing a node", ManagerTask.ChangeNode), cancellationToken);
 
     public async Task<IOperation> PrepareAsync(RemoveNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new RemoveNodeOperation(cluster, _file, request with { Name = Named(request.Name) }),
-        needs: (ManagerCapability.Membership, "removing a node"), cancellationToken);
+        needs: (ManagerCapability.Membership, "removing a node", ManagerTask.ChangeMembers), cancellationToken);
 
     /// <summary>Waits for an operation that an agent runs, and returns its report; null if no id is given and none is running.</summary>
     /// <param name="id">The id of the operation, which may have finished; null for the running one.</param>
@@ -98,12 +113,13 @@ internal sealed partial class ClusterConnection
         await _store.GetAsync(StoreKeys.Cluster, cancellationToken) is not null;
 
     private async Task<T> PlanAsync<T>(
-        Func<ClusterScope, T> make, (ManagerCapability Capability, string What)? needs, CancellationToken cancellationToken)
+        Func<ClusterScope, T> make, (ManagerCapability Capability, string What, ManagerTask Task)? needs,
+        CancellationToken cancellationToken)
         where T : ClusterOperation
     {
-        if (needs is var (capability, what))
+        if (needs is var (capability, what, task))
         {
-            Require(capability, what);
+            Require(capability, what, task);
         }
 
         var operation = make((await _sites.NowAsync(cancellationToken)).Scope);

@@ -96,7 +96,7 @@ internal sealed partial class ClusterConnection
 
     private async Task<ClusterScope> SettingsScopeAsync(CancellationToken cancellationToken) => Manager.Has(ManagerCapability.ServerControl)
         ? (await _sites.NowAsync(cancellationToken)).Scope
-        : throw Manager.Unsupported("managing settings and pg_hba.conf", Name, Manager.SettingsRemedy());
+        : throw Manager.Unsupported("managing settings and pg_hba.conf", Name, Manager.HowTo(ManagerTask.Settings, Name));
 
     private sealed record SettingsChange(IOperation Operation, IReadOnlyList<SettingChange> Details)
         : IOperation<IReadOnlyList<SettingChange>>

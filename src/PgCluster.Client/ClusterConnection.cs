@@ -1,11 +1,8 @@
-using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
-using PgCluster.Adapters.Etcd;
 using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
@@ -24,7 +21,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     private static readonly TimeSpan ErrorWindow = TimeSpan.FromMinutes(1);
 
     private readonly ClusterConfig _file;
-    private readonly EtcdStore _store;
+    private readonly IClusterStore _store;
     private readonly ClusterSites _sites;
     private readonly CircuitBreaker _errors;
     private readonly TimeProvider _time;
@@ -34,7 +31,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         _file = loaded.Config;
         ConfigFile = loaded.File is { } file ? Path.GetFullPath(file) : null;
         _time = time;
-        _store = new EtcdStore(StoreOptions.From(_file), time, logs.CreateLogger<EtcdStore>());
+        _store = ClusterManagers.OpenStore(_file, time, logs);
         _sites = new ClusterSites(_file, _store, time);
         _errors = new CircuitBreaker(ErrorWindow, ErrorThreshold, time);
     }
@@ -42,6 +39,9 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     public string Name => _file.Name;
 
     public ClusterManager Manager => _file.Manager;
+
+    /// <summary>False when the nodes are read from the manager instead of the configuration.</summary>
+    public bool HasAgents => Manager.Has(ManagerCapability.Agents);
 
     /// <summary>The file it was opened from; null when none.</summary>
     public string? ConfigFile { get; }
@@ -258,6 +258,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
     public async Task<ClusterSuspension?> FindSuspensionAsync(string actor, bool force, CancellationToken cancellationToken)
     {
+        Require(ManagerCapability.Agents, "maintenance mode", ManagerTask.Suspend);
         var standing = await Suspension.ReadAsync(_store, cancellationToken);
         Suspension.RefuseOthers(standing, actor, force);
         return standing;
@@ -276,6 +277,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     public async Task<ClusterSuspension> SuspendAsync(
         TimeSpan length, string why, string owner, bool force, CancellationToken cancellationToken)
     {
+        Require(ManagerCapability.Agents, "maintenance mode", ManagerTask.Suspend);
         var suspension = await Suspension.BeginAsync(_store, _file, owner, why, length, force, _time, cancellationToken);
         var site = await _sites.NowAsync(cancellationToken);
         await site.Scope.Manager.UntilSuspendedAsync(site.Scope, suspension, cancellationToken);
@@ -320,40 +322,6 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// </summary>
     internal Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(_store, report, _file.Failover.UndoTimeout, _time);
 
-    /// <summary>The history, newest first.</summary>
-    public async Task<IReadOnlyList<OperationReport>> GetHistoryAsync(CancellationToken cancellationToken) =>
-        [.. (await _store.ListAsync(StoreKeys.History, cancellationToken)).Entries
-            .OrderByDescending(e => e.Key, StringComparer.Ordinal).Select(e => OperationHistory.FromJson(e.Value))
-            .OfType<OperationReport>()];
-
-    /// <summary>
-    /// The published primary now, then each change, until cancelled; and every split brain with its end, seen by asking the servers
-    /// themselves. Survives the store's restarts; what was missed shows as a gap.
-    /// </summary>
-    /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here; null for nobody.</param>
-    public async IAsyncEnumerable<PrimaryChange> WatchPrimaryAsync(
-        Action<string>? warn, [EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        var site = await _sites.NowAsync(cancellationToken);
-        await foreach (var change in new PrimaryWatch(_store, site.Servers, _file, site.Config, _time)
-            .ReadAsync(warn ?? (static _ => { }), cancellationToken))
-        {
-            yield return change;
-        }
-    }
-
-    /// <summary>
-    /// How the cluster stands now, then everything that happens to it, until cancelled. Survives the store's restarts; what was missed
-    /// shows as a gap.
-    /// </summary>
-    public async IAsyncEnumerable<ClusterEvent> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        await foreach (var change in new ClusterWatch(_store, _file, _time).ReadAsync(cancellationToken))
-        {
-            yield return change;
-        }
-    }
-
     /// <summary>
     /// Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval; returns what was changed. With
     /// <see cref="RoleAdjustmentRequest.PlanOnly"/> nothing is changed, and the plan says what would be.
@@ -364,7 +332,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// </exception>
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
-        Require(ManagerCapability.ReplicationControl, "a role adjustment");
+        Require(ManagerCapability.ReplicationControl, "a role adjustment", ManagerTask.ChangeNode);
         var site = await _sites.NowAsync(cancellationToken);
         var leader = await _store.GetLeaderAsync(cancellationToken)
             ?? throw new PgClusterException(Reason.NoPrimary, "cannot adjust the replication roles: the cluster has no leader");
@@ -410,6 +378,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
+        _patroni?.Dispose();
         await _sites.DisposeAsync();
         await _store.DisposeAsync();
     }
@@ -419,11 +388,11 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
 
     /// <summary>Refuses a request that needs a capability which the cluster's manager lacks.</summary>
     /// <param name="what">The request, as a noun phrase.</param>
-    private void Require(ManagerCapability capability, string what)
+    private void Require(ManagerCapability capability, string what, ManagerTask task = ManagerTask.Other)
     {
         if (!Manager.Has(capability))
         {
-            throw Manager.Unsupported(what, Name);
+            throw Manager.Unsupported(what, Name, Manager.HowTo(task, Name));
         }
     }
 }

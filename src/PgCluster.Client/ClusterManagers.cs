@@ -1,18 +1,33 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Pacemaker;
+using PgCluster.Adapters.Patroni;
 using PgCluster.Adapters.Peers;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Native;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Patroni;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 
 /// <summary>Chooses the implementation for a value of cluster.manager.</summary>
 internal static class ClusterManagers
 {
-    public static IClusterManager For(ClusterManager manager, GrpcClusterPeers peers) => manager switch
+    public static IClusterManager For(ClusterConfig config, GrpcClusterPeers peers, TimeProvider time) => config.Manager switch
     {
         ClusterManager.Native => NativeManager.Instance,
         ClusterManager.Pacemaker => new PacemakerManager(node => new GrpcPacemakerAgent(peers.Agent(node))),
-        _ => throw new ArgumentOutOfRangeException(nameof(manager), manager, "has no implementation"),
+        ClusterManager.Patroni => new PatroniManager(
+            config, new PatroniHttp(config.Patroni, time), new ServerProbe(config, time),
+            node => new RemoteServer(node, config.Postgres, time), time),
+        _ => throw new ArgumentOutOfRangeException(nameof(config), config.Manager, "has no implementation"),
     };
+
+    public static IClusterStore OpenStore(ClusterConfig config, TimeProvider time, ILoggerFactory logs) =>
+        config.Manager.Has(ManagerCapability.Agents)
+            ? new EtcdStore(StoreOptions.From(config), time, logs.CreateLogger<EtcdStore>())
+            : new MemoryStore(time);
 }

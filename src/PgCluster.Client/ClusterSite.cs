@@ -14,7 +14,8 @@ internal sealed class ClusterSite : IAsyncDisposable
     {
         Config = config;
         Peers = new GrpcClusterPeers(config, time);
-        Scope = new ClusterScope(store, Peers, config, time, ClusterManagers.For(config.Manager, Peers));
+        Scope = new ClusterScope(store, Peers, config, time, ClusterManagers.For(config, Peers, time));
+        Peers.Substitute = Agentless is { } manager ? manager.ServerOf : null;
         Observer = new ClusterObserver(Scope);
         Daemons = new DaemonControl(Peers, new DaemonObserver(Peers, config, time), time);
 
@@ -41,9 +42,13 @@ internal sealed class ClusterSite : IAsyncDisposable
 
     public ServerProbe Servers { get; }
 
+    /// <summary>The manager, if the nodes have no agents; otherwise null.</summary>
+    public IAgentlessManager? Agentless => Scope.Manager as IAgentlessManager;
+
     public async ValueTask DisposeAsync()
     {
         Peers.Dispose();
         await Servers.DisposeAsync();
+        await (Agentless?.DisposeAsync() ?? default);
     }
 }

@@ -10,6 +10,7 @@ namespace PgCluster.Client;
 internal sealed class ClusterSites : IAsyncDisposable
 {
     private static readonly TimeSpan AfterSilence = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
 
     private readonly ClusterConfig _file;
     private readonly IClusterStore _store;
@@ -20,6 +21,7 @@ internal sealed class ClusterSites : IAsyncDisposable
     private readonly List<ClusterSite> _all = [];
     private long _revision = Members.Unread.Revision;
     private long? _silentSince;
+    private long? _refreshedAt;
 
     public ClusterSites(ClusterConfig file, IClusterStore store, TimeProvider time)
     {
@@ -44,6 +46,7 @@ internal sealed class ClusterSites : IAsyncDisposable
                 return Last;
             }
 
+            await RefreshAsync(cancellationToken);
             var members = await ReadAsync(cancellationToken);
             _silentSince = members is null ? _time.GetTimestamp() : null;
             if (members is null || members.Revision == _revision)
@@ -67,6 +70,10 @@ internal sealed class ClusterSites : IAsyncDisposable
         }
     }
 
+    /// <summary>Keeps the store current until cancelled, if the cluster has no agents that do so.</summary>
+    public Task TrackAsync(Action<string> warn, CancellationToken cancellationToken) =>
+        Last.Agentless?.TrackAsync(_store, warn, cancellationToken) ?? Task.Delay(Timeout.InfiniteTimeSpan, _time, cancellationToken);
+
     public async ValueTask DisposeAsync()
     {
         foreach (var site in _all)
@@ -75,6 +82,26 @@ internal sealed class ClusterSites : IAsyncDisposable
         }
 
         _gate.Dispose();
+    }
+
+    /// <summary>Copies the members from a manager without agents. Its silence is an error only while no member is known.</summary>
+    private async Task RefreshAsync(CancellationToken cancellationToken)
+    {
+        if (_all[0].Agentless is not { } manager || (_refreshedAt is { } at && _time.GetElapsedTime(at) < RefreshInterval))
+        {
+            return;
+        }
+
+        try
+        {
+            await manager.RefreshAsync(_store, cancellationToken);
+        }
+        catch (PgClusterException) when (_refreshedAt is not null)
+        {
+            // The observation of the known members reports the error.
+        }
+
+        _refreshedAt = _time.GetTimestamp();
     }
 
     private async Task<Members?> ReadAsync(CancellationToken cancellationToken)

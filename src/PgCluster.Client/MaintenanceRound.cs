@@ -45,7 +45,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         List<PlanStep> steps = [];
         foreach (var name in nodes.Select(n => n.Name))
         {
-            var plan = (await cluster.PrepareAsync(Suspension with { Node = name }, cancellationToken)).Plan;
+            var plan = (await cluster.PrepareDrainAsync(Suspension with { Node = name }, cancellationToken)).Plan;
             if (plan.Refusal is { } refusal)
             {
                 throw refusal;
@@ -133,7 +133,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         try
         {
             var agent = WaitsForRestart
-                ? await AgentOfAsync(name, cancellationToken)
+                ? await cluster.FindProcessAsync(name, cancellationToken)
                     ?? throw new PgClusterException(Reason.AgentUnreachable, $"could not read the start time of the agent of {name}")
                 : default;
             var drained = await DrainAsync(name, cancellationToken);
@@ -162,7 +162,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             {
                 await UntilAsync(
                     name,
-                    async () => await AgentOfAsync(name, cancellationToken) is { } now && now != agent
+                    async () => await cluster.FindProcessAsync(name, cancellationToken) is { } now && now != agent
                         ? null
                         : new(Reason.NodeNotReady, $"the agent of {name} has not restarted"),
                     cancellationToken);
@@ -209,7 +209,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
 
         // The node before this one may still be catching up, or becoming synchronous again.
         await UntilAsync(
-            name, async () => (operation = await cluster.PrepareAsync(request, cancellationToken)).Plan.Refusal, cancellationToken);
+            name, async () => (operation = await cluster.PrepareDrainAsync(request, cancellationToken)).Plan.Refusal, cancellationToken);
         Progress($"{name}: draining");
         var report = await operation.RunAsync(null, cancellationToken);
         foreach (var session in operation.Details?.Sessions ?? [])
@@ -235,13 +235,6 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             }
             : [.. nodes.OrderBy(n => (n.Role == NodeRole.Primary, n.SyncState is SyncState.Sync or SyncState.Quorum))];
     }
-
-    /// <summary>Which process a node's agent is; null when it does not answer. After a reboot the pid alone may be the same.</summary>
-    private async Task<(int Pid, DateTimeOffset StartedAt)?> AgentOfAsync(string name, CancellationToken cancellationToken) =>
-        (await cluster.GetDaemonsAsync(cancellationToken))
-            .Daemons.FirstOrDefault(d => d.Name == $"supervise-{name}" && d.State == DaemonState.Running) is { } agent
-            ? (agent.Pid, agent.StartedAt)
-            : null;
 
     private async Task UntilAsync(string name, Func<Task<PgClusterException?>> obstacle, CancellationToken cancellationToken)
     {

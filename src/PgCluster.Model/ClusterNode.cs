@@ -51,8 +51,26 @@ public sealed record ClusterNode
     /// <summary>True when this node must never be promoted.</summary>
     public bool NoFailover { get; init; }
 
+    /// <summary>True when this node must never be a synchronous standby.</summary>
+    public bool NoSync { get; init; }
+
+    /// <summary>The priority as a synchronous standby. A higher priority is preferred.</summary>
+    public int SyncPriority { get; init; }
+
+    /// <summary>The nodes that this node prefers to the primary as its upstream; empty unless it is a cascading standby.</summary>
+    public IReadOnlyList<string> ReplicateFrom { get; init => field = Indexable.Of(value); } = [];
+
+    /// <summary>True when other nodes take their base backups from this standby.</summary>
+    public bool CloneFrom { get; init; }
+
+    /// <summary>True when this standby serves no load-balanced reads.</summary>
+    public bool NoLoadBalance { get; init; }
+
+    /// <summary>The node's labels, each in the form name=value.</summary>
+    public IReadOnlyList<string> Tags { get; init => field = Indexable.Of(value); } = [];
+
     /// <summary>
-    /// The values of failure_domain, weight and no_failover in etcd that differ from the caller's configuration file, as file -> etcd, for
+    /// The node options in etcd that differ from the caller's configuration file, as file -> etcd, for
     /// example weight: 0 -> 10. The value in etcd applies on every node.
     /// </summary>
     public IReadOnlyList<string> Overrides { get; init => field = Indexable.Of(value); } = [];

@@ -6,7 +6,7 @@ public sealed record ClusterSummary
     /// <summary>The cluster's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>The cluster manager: native or pacemaker.</summary>
+    /// <summary>The cluster manager: native, pacemaker or patroni.</summary>
     public required string Manager { get; init; }
 
     /// <summary>Name of the primary; null when there is none.</summary>
@@ -71,6 +71,9 @@ public enum ClusterManager
 
     /// <summary>Pacemaker chooses the primary. The agents report its state and send it requests.</summary>
     Pacemaker,
+
+    /// <summary>Patroni chooses the primary. PgCluster uses its REST API and SQL, and needs neither agents nor etcd.</summary>
+    Patroni,
 }
 
 /// <summary>How synchronous standbys are chosen, and what happens when too few are available.</summary>

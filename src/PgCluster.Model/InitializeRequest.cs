@@ -12,6 +12,12 @@ public sealed record InitializeRequest
     /// </summary>
     public bool Replace { get; init; }
 
+    /// <summary>
+    /// True to adopt a cluster that Patroni manages, with its settings, tags, slots and synchronous mode. It cannot be combined with
+    /// <see cref="New"/> or <see cref="Replace"/>.
+    /// </summary>
+    public bool FromPatroni { get; init; }
+
     /// <summary>The first primary of a new cluster; empty for the node with the highest weight.</summary>
     public string Primary { get; init; } = "";
 
@@ -24,7 +30,10 @@ public sealed record InitializeRequest
     /// <summary>The encoding of a new cluster, passed to initdb.</summary>
     public string Encoding { get; init; } = "UTF8";
 
-    /// <summary>For a new cluster, the timeout for initdb, and again for the standbys to start streaming.</summary>
+    /// <summary>
+    /// For a new cluster, the timeout for initdb, and again for the standbys to start streaming. With <see cref="FromPatroni"/>, the time
+    /// that the operator has to stop Patroni.
+    /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>The reason to record in the history.</summary>

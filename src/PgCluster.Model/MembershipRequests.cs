@@ -61,6 +61,24 @@ public sealed record SetNodeRequest
     /// <summary>True when the node must never be promoted.</summary>
     public bool? NoFailover { get; init; }
 
+    /// <summary>True when the node must never be a synchronous standby.</summary>
+    public bool? NoSync { get; init; }
+
+    /// <summary>The priority as a synchronous standby, from 0. A higher priority is preferred.</summary>
+    public int? SyncPriority { get; init; }
+
+    /// <summary>The nodes to stream from instead of the primary, in order of preference; empty for the primary.</summary>
+    public IReadOnlyList<string>? ReplicateFrom { get; init; }
+
+    /// <summary>True when other nodes take their base backups from this standby.</summary>
+    public bool? CloneFrom { get; init; }
+
+    /// <summary>True when this standby serves no load-balanced reads.</summary>
+    public bool? NoLoadBalance { get; init; }
+
+    /// <summary>The labels that replace the node's, each in the form name=value.</summary>
+    public IReadOnlyList<string>? Tags { get; init; }
+
     /// <summary>The reason to record in the history.</summary>
     public string Why { get; init; } = "";
 

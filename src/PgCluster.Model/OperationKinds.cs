@@ -23,6 +23,7 @@ internal static class OperationKinds
     public const string Create = "create";
     public const string Initialize = "initialize";
     public const string Replace = "replace";
+    public const string Release = "release";
     public const string AddNode = "add-node";
     public const string SetNode = "set-node";
     public const string RemoveNode = "remove-node";

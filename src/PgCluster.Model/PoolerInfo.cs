@@ -1,8 +1,12 @@
+using System.Collections.ObjectModel;
+
 namespace PgCluster;
 
 /// <summary>One PgBouncer of a cluster, as its controller (an agent or a proxy) reports it.</summary>
 public sealed record PoolerInfo
 {
+    private static readonly IReadOnlyDictionary<string, string> NoReadDatabases = ReadOnlyDictionary<string, string>.Empty;
+
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
@@ -44,6 +48,17 @@ public sealed record PoolerInfo
 
     /// <summary>The databases that the pooler serves.</summary>
     public IReadOnlyList<string> Databases { get; init => field = Indexable.Of(value); } = [];
+
+    /// <summary>The server that the read-only entries point to, as host:port; null when the pooler has none.</summary>
+    public string? ReadsFrom { get; init; }
+
+    /// <summary>The name of the read-only entry for each of <see cref="Databases"/> that has one.</summary>
+    public IReadOnlyDictionary<string, string> ReadDatabases { get; init => field = value ?? NoReadDatabases; } = NoReadDatabases;
+
+    /// <summary>
+    /// The error that keeps the proxy from repointing the pooler, where the cluster has no etcd to report it in; otherwise null.
+    /// </summary>
+    public string? RepointError { get; init; }
 
     /// <summary>The pool modes in use (session, transaction or statement), joined by commas; null when unknown.</summary>
     public string? PoolMode { get; init; }

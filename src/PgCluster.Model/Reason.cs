@@ -153,4 +153,7 @@ public enum Reason
     BackupFailed,
     /// <summary>A backup could not be restored to the requested target.</summary>
     RestoreFailed,
+
+    /// <summary>Patroni could not be queried, or rejected a request.</summary>
+    PatroniUnavailable,
 }

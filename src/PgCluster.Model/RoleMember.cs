@@ -26,6 +26,9 @@ public sealed record RoleMember
     /// </summary>
     public bool NoFailover { get; init; }
 
+    /// <summary>True when the member must never be a synchronous candidate, because it has no_sync or replicate_from.</summary>
+    public bool NoSync { get; init; }
+
     /// <summary>
     /// The user, end time and reason when the node is out of service; otherwise null. Such a node is not a synchronous candidate, and its
     /// other roles do not change.

@@ -89,7 +89,7 @@ Describe 'The examples of <Command>' -Tag Cluster -ForEach $cases {
         }
         $failures = @($output | Where-Object { $_ -is [Management.Automation.ErrorRecord] })
         $failures | Should -BeNullOrEmpty
-        if ($command -notin 'Disconnect-PgCluster', 'Remove-PgPlayground', 'Stop-PgClusterJob', 'Stop-PgSwitchover' -and $code -notmatch '-WhatIf|-LeaseId|throw|Where-Object (State|Outcome|PointsTo|ElapsedSeconds)') {
+        if ($command -notin 'Disconnect-PgCluster', 'Remove-PgPlayground', 'Remove-PgScheduledOperation', 'Stop-PgClusterJob', 'Stop-PgSwitchover' -and $code -notmatch '-WhatIf|-LeaseId|throw|Where-Object (State|Outcome|PointsTo|ElapsedSeconds)') {
             $output | Should -Not -BeNullOrEmpty
         }
     }

@@ -13,7 +13,7 @@ BeforeDiscovery {
         'Compare-PgDatabase'    = 'ExcludeTable', 'Limit', 'NoOwner', 'Schema', 'SourceUri', 'TargetUri', 'Verify'
         'Complete-PgClusterRestore' = 'ConfigFile', 'Confirm', 'Connection', 'WhatIf'
         'Complete-PgSwitchover' = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
-        'Connect-PgCluster'     = 'ConfigFile', 'Option', 'TlsCaFile', 'TlsCertFile', 'TlsKeyFile'
+        'Connect-PgCluster'     = 'ConfigFile', 'Credential', 'Option', 'Patroni', 'TlsCaFile', 'TlsCertFile', 'TlsKeyFile'
         'Disconnect-PgCluster'  = , 'Connection'
         'Export-PgClusterReport' = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'InputObject', 'Month', 'Path', 'WhatIf'
         'Export-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Path', 'Revision', 'WhatIf'
@@ -25,7 +25,7 @@ BeforeDiscovery {
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
         'Get-PgClusterSession'  = , 'Name'
         'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting'
-        'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'User'
+        'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'ReadOnly', 'User'
         'Get-PgLostWrite'       = 'ConfigFile', 'Connection', 'Node'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
         'Get-PgDaemon'          = 'ConfigFile', 'Connection', 'Name'
@@ -33,13 +33,14 @@ BeforeDiscovery {
         'Get-PgPooler'          = 'ConfigFile', 'Connection', 'Name'
         'Get-PgQuorum'          = 'ConfigFile', 'Connection'
         'Get-PgRolePlan'        = 'Handover', 'InputObject', 'MaxSteps', 'Mode', 'Path', 'StandBys', 'Voters'
+        'Get-PgScheduledOperation' = 'ConfigFile', 'Connection'
         'Get-PgSwitchover'      = 'Limit', 'SourceUri', 'TargetUri'
         'Get-PgSwitchoverLog'   = 'After', 'Last', 'Limit', 'SourceUri', 'TargetUri'
         'Get-PgSyncedNode'      = 'ConfigFile', 'Connection', 'ForcePrimary', 'MaxLagBytes', 'MaxLagSec', 'PastLsn'
         'Import-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'NoRestart', 'Path', 'Reason', 'WhatIf'
-        'Initialize-PgCluster'  = 'Check', 'ConfigFile', 'Confirm', 'Connection', 'Encoding', 'Locale', 'New', 'Primary', 'Reason', 'Replace', 'TimeoutSec', 'WhatIf'
+        'Initialize-PgCluster'  = 'Check', 'ConfigFile', 'Confirm', 'Connection', 'Encoding', 'FromPatroni', 'Locale', 'New', 'Primary', 'Reason', 'Replace', 'TimeoutSec', 'WhatIf'
         'Invoke-PgElection'     = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
-        'Invoke-PgFailover'     = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Reason', 'Target', 'WhatIf'
+        'Invoke-PgFailover'     = 'AllowDataLoss', 'At', 'BlockerPolicy', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Reason', 'Target', 'WhatIf'
         'Invoke-PgHandover'     = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'Reason', 'Timeout', 'WhatIf'
         'Invoke-PgMaintenance'  = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'ScriptBlock', 'Timeout', 'WaitForRestart', 'WhatIf', 'Writers'
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
@@ -53,10 +54,11 @@ BeforeDiscovery {
         'Remove-PgClusterAccess' = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
         'Remove-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'Reason', 'StopServer', 'WhatIf'
         'Remove-PgPlayground'   = 'Confirm', 'Name', 'WhatIf'
+        'Remove-PgScheduledOperation' = 'ConfigFile', 'Confirm', 'Connection', 'Id', 'WhatIf'
         'Repair-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'KeepCopy', 'Method', 'Name', 'Reason', 'WhatIf'
         'Reset-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf'
         'Reset-PgSwitchover'    = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
-        'Restart-PgClusterNode' = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'PendingRestart', 'Reason', 'WhatIf'
+        'Restart-PgClusterNode' = 'At', 'ConfigFile', 'Confirm', 'Connection', 'Name', 'PendingRestart', 'Reason', 'WhatIf'
         'Restart-PgPooler'      = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'WhatIf'
         'Restore-PgCluster'     = 'ConfigFile', 'Confirm', 'Connection', 'Label', 'Reason', 'RestorePoint', 'SideServer', 'Timeline', 'To', 'WhatIf'
         'Resume-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'WhatIf'
@@ -64,7 +66,8 @@ BeforeDiscovery {
         'Resume-PgPooler'       = 'ConfigFile', 'Confirm', 'Connection', 'LeaseId', 'Name', 'PassThru', 'TimeoutSec', 'WhatIf'
         'Select-PgCluster'      = , 'Connection'
         'Set-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
-        'Set-PgClusterNode'     = 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'Reason', 'Weight', 'WhatIf'
+        'Set-PgClusterNode'     = 'CloneFrom', 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'NoLoadBalance', 'NoSync', 'Reason',
+            'ReplicateFrom', 'SyncPriority', 'Tag', 'Weight', 'WhatIf'
         'Set-PgClusterSetting'  = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf'
         'Show-PgCluster'        = 'ConfigFile', 'Connection', 'Interval', 'Once'
         'Start-PgSwitchover'    = 'ConfigFile', 'Confirm', 'Connection', 'Limit', 'Reason', 'Rollback', 'SourceUri', 'TargetUri', 'Wait', 'WhatIf'
@@ -82,6 +85,7 @@ BeforeDiscovery {
         'Test-PgFailover'       = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Connection', 'Detailed', 'Force', 'Target'
         'Test-PgSwitchover'     = 'Accept', 'CopyRoles', 'CopySchema', 'Detailed', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoOwner', 'NoWayBack', 'Rollback', 'Schema',
             'SourceUri', 'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify'
+        'Unregister-PgCluster'  = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
         'Update-PgDaemon'       = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeoutSec', 'Name', 'Reason', 'WhatIf'
         'Wait-PgClusterNode'    = 'ConfigFile', 'Connection', 'For', 'Name', 'Timeout'
         'Wait-PgOperation'      = 'ConfigFile', 'Connection', 'Id'
@@ -208,7 +212,7 @@ Describe 'Cmdlets that change something' {
             $attribute = $cmdlet.ImplementingType.GetCustomAttributes([Management.Automation.CmdletAttribute], $false)[0]
             if ($attribute.ConfirmImpact -eq 'High') { $cmdlet.Name }
         }
-        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgClusterNode', 'Start-PgSwitchover'
+        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgClusterNode', 'Start-PgSwitchover', 'Unregister-PgCluster'
     }
 }
 

@@ -65,7 +65,7 @@ internal static class GrpcCertificates
             : throw Unusable($"CA file '{caFile}' contains no PEM certificate", caFile, null);
     }
 
-    private static SslStreamCertificateContext? LoadIdentity(GrpcTlsOptions tls)
+    internal static SslStreamCertificateContext? LoadIdentity(GrpcTlsOptions tls)
     {
         if (tls.CertFile is null && tls.KeyFile is null)
         {

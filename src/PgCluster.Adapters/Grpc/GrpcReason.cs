@@ -42,7 +42,7 @@ internal static class GrpcReason
         Reason.AccessDenied => StatusCode.PermissionDenied,
         Reason.NodeNotFound or Reason.PoolerNotFound or Reason.PlaygroundNotFound => StatusCode.NotFound,
         Reason.StoreUnavailable or Reason.NoQuorum or Reason.AgentUnreachable or Reason.PostgresUnavailable or Reason.PoolerUnreachable
-            or Reason.PacemakerUnavailable
+            or Reason.PacemakerUnavailable or Reason.PatroniUnavailable
             => StatusCode.Unavailable,
         Reason.PauseTimeout or Reason.StepTimeout or Reason.NodeNotReady => StatusCode.DeadlineExceeded,
         Reason.LockHeld or Reason.LockLost or Reason.PlanStale or Reason.RolledBack or Reason.SwitchoverCalledOff => StatusCode.Aborted,

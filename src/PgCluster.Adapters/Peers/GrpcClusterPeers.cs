@@ -10,7 +10,7 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>Reaches agents and keepers over gRPC; one peer an address, kept until it is disposed.</summary>
-internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : IClusterPeers, IDisposable
+internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : IClusterPeers, IAgentSubstitutes, IDisposable
 {
     private readonly GrpcTlsOptions? _tls = config.Tls.Enabled
         ? new GrpcTlsOptions(config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile)
@@ -18,6 +18,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     private readonly ConcurrentDictionary<string, Lazy<Peer>> _peers = new(StringComparer.Ordinal);
 
     public INodeAgent Node(string name) => new GrpcNodeAgent(name, new NodeAgent.NodeAgentClient(Agent(name)));
+
+    public Func<string, ICommonNodeAgent>? Substitute { get; set; }
 
     public ILeaseGrantor Grantor(string name) => new GrpcLeaseGrantor(new LeaseGrantor.LeaseGrantorClient(Agent(name)));
 
@@ -107,7 +109,11 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         return At(node.Agent.ToString()).Ours($"the agent of {name}", Reason.AgentUnreachable);
     }
 
-    private Peer At(string address) => _peers.GetOrAdd(address, a => new Lazy<Peer>(() => new Peer(
+    private Peer At(string address) => Substitute is not null && config.Nodes.FirstOrDefault(n => n.Agent.ToString() == address) is { } node
+        ? throw config.Manager.Unsupported($"a request to the agent of {node.Name}", node.Name)
+        : Connect(address);
+
+    private Peer Connect(string address) => _peers.GetOrAdd(address, a => new Lazy<Peer>(() => new Peer(
         a,
         config.Manager.Has(ManagerCapability.PgcmAgents) ? config.Nodes.FirstOrDefault(n => n.Agent.ToString() == a)?.Pgcm : null,
         new GrpcConnectionOptions { ConnectTimeout = config.Failover.HealthCheckTimeout, Tls = _tls },

@@ -9,7 +9,8 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <para>
 /// A pause has two parts. First each database is paused: that is visible in SHOW DATABASES, survives a RELOAD, and is not lifted by another
 /// client's global RESUME. Then a global PAUSE covers the databases that are created on demand or added by a RELOAD, and returns when every
-/// server connection is released. The order matters: during a global pause, PgBouncer refuses to pause a database.
+/// server connection is released. The order matters: during a global pause, PgBouncer refuses to pause a database. A PgBouncer that
+/// also serves other servers gets no global pause (see <see cref="PoolerEntries.PausesSeparately"/>).
 /// </para>
 /// </content>
 internal sealed partial class PgBouncerConsole
@@ -110,6 +111,12 @@ internal sealed partial class PgBouncerConsole
                 // These databases were added after the connections were prepared.
                 await using var each = await OpenAsync(source.Token);
                 await PauseEachAsync(each, added, source.Token);
+            }
+
+            if (ReadEntries().PausesSeparately)
+            {
+                await WaitUntilReleasedAsync(source.Token);
+                return;
             }
 
             var wasPausedByUs = _isPausedByUs;
@@ -283,6 +290,11 @@ internal sealed partial class PgBouncerConsole
         }
 
         await VerifyAdminAsync(cancellationToken);
+        await WaitUntilReleasedAsync(cancellationToken);
+    }
+
+    private async Task WaitUntilReleasedAsync(CancellationToken cancellationToken)
+    {
         while (await QueryAndReadAsync("SHOW POOLS", static (pools, _) => HasServersInUse(pools), cancellationToken))
         {
             await Task.Delay(PollInterval, _time, cancellationToken);
@@ -448,14 +460,17 @@ internal sealed partial class PgBouncerConsole
             paused.Add(results[1].Text(row, "database") ?? "");
         }
 
+        HashSet<string> ours;
         lock (_sync)
         {
-            paused.UnionWith(_pausedByUs);
+            ours = [.. _pausedByUs];
         }
 
+        paused.UnionWith(ours);
         paused.ExceptWith(shown.Where(database => !database.Paused).Select(database => database.Name));
         paused.UnionWith(shown.Where(database => database.Paused).Select(database => database.Name));
-        paused.Remove(PoolerDatabase.ConsoleName);
+        var entries = ReadEntries();
+        paused.RemoveWhere(name => name == PoolerDatabase.ConsoleName || !(entries.FollowsPrimary(name) || ours.Contains(name)));
         return paused;
     }
 

@@ -54,9 +54,10 @@ internal sealed partial class PgBouncerConsole
     {
         string[] queries = ["SHOW CONFIG", "SHOW DATABASES", "SHOW POOLS", "SHOW SERVERS"];
         var answers = await console.QueryAllAsync(queries, cancellationToken);
-        foreach (var answer in answers)
+        var entries = ReadEntries();
+        foreach (var (query, answer) in queries.Zip(answers))
         {
-            answer.ThrowIfError();
+            Own(query, answer, entries).ThrowIfError();
         }
 
         var setup = new PoolerSetup(console.Version, ConsoleRows.Settings(answers[0]));
@@ -70,6 +71,7 @@ internal sealed partial class PgBouncerConsole
             SharesPort = SharesPort(setup.Settings),
             MostServers = ConsoleRows.MostServers(answers[1], answers[2]),
             Replicating = ConsoleRows.Replicating(answers[3]),
+            Readers = entries.HasReaders ? await ReadersAsync(console, entries, cancellationToken) : [],
         };
     }
 

@@ -39,6 +39,9 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         _minute = timeProvider.CreateTimer(_ => OnMinute(), null, UntilNextMinute(), Timeout.InfiniteTimeSpan);
     }
 
+    /// <summary>Reads which databases follow the primary. The console neither shows nor pauses the others.</summary>
+    public Func<PoolerEntries> ReadEntries { get; init; } = () => new(null);
+
     public async Task<string?> ReloadAsync(CancellationToken cancellationToken) => await UseAsync(
         "RELOAD",
         static async (console, token) =>
@@ -56,6 +59,11 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
 
     public async Task<IReadOnlyList<PoolerDatabase>> ShowDatabasesAsync(CancellationToken cancellationToken) =>
         await QueryAndReadAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
+
+    public async Task<IReadOnlyList<PoolerDatabase>> ShowReadDatabasesAsync(CancellationToken cancellationToken) =>
+        ReadEntries() is { HasReaders: true } entries
+            ? await UseAsync("SHOW DATABASES", (console, token) => ReadersAsync(console, entries, token), cancellationToken)
+            : [];
 
     public async Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) =>
         await QueryAndReadAsync(
@@ -145,6 +153,18 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         }
     }
 
+    private static async Task<IReadOnlyList<PoolerDatabase>> ReadersAsync(
+        WireConnection console, PoolerEntries entries, CancellationToken cancellationToken)
+    {
+        var result = await console.QueryAsync("SHOW DATABASES", cancellationToken);
+        result.ThrowIfError();
+        return ConsoleRows.Databases(result.Keep("name", entries.FollowsStandby));
+    }
+
+    /// <summary>Removes the rows of the databases that do not follow the primary.</summary>
+    private static QueryResult Own(string command, QueryResult result, PoolerEntries entries) =>
+        result.Keep(command == "SHOW DATABASES" ? "name" : "database", entries.FollowsPrimary);
+
     private async Task<T> QueryAndReadAsync<T>(
         string command, Func<QueryResult, WireConnection, T> read, CancellationToken cancellationToken) =>
         await UseAsync(
@@ -153,7 +173,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
             {
                 var result = await connection.QueryAsync(command, token);
                 result.ThrowIfError();
-                return read(result, connection);
+                return read(Own(command, result, ReadEntries()), connection);
             },
             cancellationToken);
 

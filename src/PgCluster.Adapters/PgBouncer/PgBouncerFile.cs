@@ -121,6 +121,9 @@ internal sealed record PgBouncerEntry(string Section, string Name, string Value,
     /// <summary>The location, as "file, line n".</summary>
     public string Place => $"{File}, line {Line}";
 
+    /// <summary>A parameter of the connection string; null when it has none of that name.</summary>
+    public string? Parameter(string name) => Parameters()?.LastOrDefault(parameter => parameter.Key == name).Value;
+
     /// <summary>Parses a connection string, whose pairs only spaces can separate. Returns null if it is malformed.</summary>
     public IReadOnlyList<KeyValuePair<string, string>>? Parameters()
     {

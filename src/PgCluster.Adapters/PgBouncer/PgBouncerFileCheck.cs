@@ -8,6 +8,7 @@ namespace PgCluster.Adapters.PgBouncer;
 internal static class PgBouncerFileCheck
 {
     private const int DefaultPort = 5432;
+    private const string Remedy = "host={{.Host}} port={{.Port}}";
 
     private static readonly string[] Sections = ["databases", "pgbouncer", "users", "peers"];
 
@@ -23,24 +24,28 @@ internal static class PgBouncerFileCheck
     ];
 
     /// <summary>Returns the first error, with file and line; null when there is none.</summary>
-    /// <param name="file">The configuration, rendered with the primary's address.</param>
-    /// <param name="primary">The primary's address.</param>
+    /// <param name="file">The template, rendered with <see cref="PoolerEntries.Markers"/>.</param>
+    /// <param name="nodes">The addresses of the cluster's servers.</param>
     /// <param name="running">The PgBouncer that will read the configuration; null when unknown.</param>
-    public static string? MistakeIn(PgBouncerFile file, PrimaryAddress primary, PoolerSetup? running) =>
-        file.Mistake ?? file.Entries.Select(entry => MistakeIn(entry, primary, running)).FirstOrDefault(mistake => mistake is not null);
+    public static string? MistakeIn(PgBouncerFile file, IReadOnlyCollection<PrimaryAddress> nodes, PoolerSetup? running) =>
+        file.Mistake ?? file.Entries.Select(entry => MistakeIn(entry, nodes, running)).FirstOrDefault(mistake => mistake is not null)
+        ?? (file.Entries.Where(entry => entry.Section == "databases").ToArray() is [var first, ..] databases
+            && databases.All(entry => entry.Parameter("host") != PoolerEntries.Markers.Address.Host)
+            ? $"{first.Place}: no database follows the primary; write {Remedy}"
+            : null);
 
-    private static string? MistakeIn(PgBouncerEntry entry, PrimaryAddress primary, PoolerSetup? running) => entry switch
+    private static string? MistakeIn(PgBouncerEntry entry, IReadOnlyCollection<PrimaryAddress> nodes, PoolerSetup? running) => entry switch
     {
         _ when entry.Value.Contains("{{", StringComparison.Ordinal) =>
             $"{entry.Place}: variables are not substituted in included files; move {entry.Name} to the template",
         _ when !Sections.Contains(entry.Section) => $"{entry.Place}: PgBouncer has no section [{entry.Section}]",
         { Section: "pgbouncer" } when running is not null && !running.Settings.ContainsKey(entry.Name) =>
             $"{entry.Place}: PgBouncer {running.Version} has no setting {entry.Name}",
-        { Section: "databases" } => FindDatabaseError(entry, primary, running),
+        { Section: "databases" } => FindDatabaseError(entry, nodes, running),
         _ => null,
     };
 
-    private static string? FindDatabaseError(PgBouncerEntry entry, PrimaryAddress primary, PoolerSetup? running)
+    private static string? FindDatabaseError(PgBouncerEntry entry, IReadOnlyCollection<PrimaryAddress> nodes, PoolerSetup? running)
     {
         if (entry.Parameters() is not { } parameters)
         {
@@ -58,13 +63,23 @@ internal static class PgBouncerFileCheck
             return $"{entry.Place}: database {entry.Name} has the unknown parameter {unknown}";
         }
 
-        var host = parameters.LastOrDefault(p => p.Key == "host").Value ?? "a Unix socket";
-        var port = parameters.LastOrDefault(p => p.Key == "port").Value is { } text
-            ? int.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number : 0
-            : DefaultPort;
-        return port == primary.Port && string.Equals(host, primary.Host, StringComparison.OrdinalIgnoreCase) ? null : string.Create(
-            CultureInfo.InvariantCulture,
-            $"{entry.Place}: database {entry.Name} would point to {host}, port {port}, when the primary is {primary.ToHostAndPort()}; "
-                + $"write host={{{{.Host}}}} port={{{{.Port}}}}, or move this database to a separate PgBouncer");
+        var host = entry.Parameter("host");
+        var port = entry.Parameter("port") is not { } text ? DefaultPort
+            : int.TryParse(text, CultureInfo.InvariantCulture, out var number) ? number : 0;
+        var (primary, standby) = (PoolerEntries.Markers.Address, PoolerEntries.Markers.Reader!);
+        if (new[] { primary, standby }.FirstOrDefault(marker => marker.Host == host) is { } followed)
+        {
+            return port == followed.Port || nodes.FirstOrDefault(node => node.Port != port) is not { } other ? null
+                : $"{entry.Place}: database {entry.Name} would have the wrong port when it points to {other.ToHostAndPort()}; "
+                    + $"write port={(followed == primary ? "{{.Port}}" : "{{.ReadPort}}")}";
+        }
+
+        // A fixed address of one of the cluster's own servers is wrong after the next failover.
+        var isLocal = host is null || host.StartsWith('/') || host == "localhost";
+        return port == primary.Port || port == standby.Port || (host?.Contains(".invalid", StringComparison.Ordinal) ?? false)
+            || nodes.Any(node => node.Port == port && (isLocal || string.Equals(node.Host, host, StringComparison.OrdinalIgnoreCase)))
+            ? $"{entry.Place}: database {entry.Name} would not follow a failover of this cluster; write {Remedy}, "
+                + "or the IP address of the other server that it belongs to"
+            : null;
     }
 }

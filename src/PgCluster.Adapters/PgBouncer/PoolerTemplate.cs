@@ -7,7 +7,8 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>
-/// Renders PgBouncer's configuration file from a template with the variables <c>{{.Host}}</c>, <c>{{.Port}}</c> and <c>{{.Database}}</c>.
+/// Renders PgBouncer's configuration file from a template with the variables <c>{{.Host}}</c>, <c>{{.Port}}</c>, <c>{{.Database}}</c>,
+/// <c>{{.ReadHost}}</c> and <c>{{.ReadPort}}</c>.
 /// The file is replaced atomically, so PgBouncer always reads either the complete old file or the complete new one.
 /// </summary>
 internal sealed class PoolerTemplate : IPoolerConfig
@@ -21,6 +22,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
     private readonly string _templateFile;
     private readonly string _configFile;
     private readonly string? _database;
+    private PoolerEntries _entries = new(null);
 
     // The last input that passed validation, cached because validation runs every second. A template with %include is never cached.
     private (string Template, IReadOnlyCollection<PrimaryAddress> Primaries, PoolerSetup? Running)? _lastValid;
@@ -42,6 +44,21 @@ internal sealed class PoolerTemplate : IPoolerConfig
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the template or a value cannot be used.</exception>
     public async Task<string> RenderAsync(PoolerTarget target, CancellationToken cancellationToken) =>
         Render(await ReadAsync(cancellationToken), target).Text;
+
+    /// <summary>
+    /// Reads which entries follow this cluster. While the template is invalid, the last valid one counts, as it does for PgBouncer.
+    /// </summary>
+    public PoolerEntries ReadEntries()
+    {
+        try
+        {
+            return _entries = new(Render(File.ReadAllText(_templateFile), PoolerEntries.Markers).File);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
+        {
+            return _entries;
+        }
+    }
 
     private async Task<string> ReadAsync(CancellationToken cancellationToken)
     {
@@ -132,8 +149,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
                 return null;
             }
 
-            var found = primaries.Select(primary => PgBouncerFileCheck.MistakeIn(Render(template, new(primary)).File, primary, running))
-                .FirstOrDefault(mistake => mistake is not null);
+            var found = PgBouncerFileCheck.MistakeIn(Render(template, PoolerEntries.Markers).File, primaries, running);
             _lastValid = found is null && !template.Contains(PgBouncerFile.Include, StringComparison.Ordinal)
                 ? (template, primaries, running)
                 : null;
@@ -228,11 +244,14 @@ internal sealed class PoolerTemplate : IPoolerConfig
         {
             ".Host" => target.Address.Host,
             ".Port" => target.Address.Port.ToString(CultureInfo.InvariantCulture),
+            ".ReadHost" => (target.Reader ?? target.Address).Host,
+            ".ReadPort" => (target.Reader ?? target.Address).Port.ToString(CultureInfo.InvariantCulture),
             ".Database" =>
                 target.Database ?? _database
                     ?? throw InvalidLine(template, at, $"{{{{.Database}}}} is used, but no database is configured"),
             _ => throw InvalidLine(
-                template, at, $"unknown variable {{{{{name}}}}}; expected {{{{.Host}}}}, {{{{.Port}}}} or {{{{.Database}}}}"),
+                template, at,
+                $"unknown variable {{{{{name}}}}}; expected " + "{{.Host}}, {{.Port}}, {{.Database}}, {{.ReadHost}} or {{.ReadPort}}"),
         };
 
         // The address comes from etcd. Write access to etcd must not allow injecting other PgBouncer settings.

@@ -33,6 +33,13 @@ internal sealed class QueryResult
     public int Number(int row, string column) =>
         int.TryParse(Text(row, column), System.Globalization.CultureInfo.InvariantCulture, out var number) ? number : 0;
 
+    /// <summary>Removes the rows whose cell in a column is not wanted.</summary>
+    public QueryResult Keep(string column, Func<string, bool> isWanted)
+    {
+        _rows.RemoveAll(row => _columns.TryGetValue(column, out var index) && !isWanted(row[index] ?? ""));
+        return this;
+    }
+
     public void ThrowIfError()
     {
         if (Error is not null)

@@ -10,6 +10,9 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAccount? owner)
 {
     internal const string GapFile = "pgcluster.archive_gap";
+
+    /// <summary>The files with the archive position, and with the WAL that was inherited from a former primary.</summary>
+    internal static readonly string[] StateFiles = ["pgcluster.archive_position", "pgcluster.archive_inherited"];
     private const string Ready = ".ready";
     private const string Done = ".done";
     private const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -17,8 +20,8 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
     private readonly ulong _segment = (ulong)segmentBytes;
     private readonly string _wal = Path.Combine(dataDirectory, "pg_wal");
     private readonly string _status = Path.Combine(dataDirectory, "pg_wal", "archive_status");
-    private readonly string _positionFile = Path.Combine(dataDirectory, "pgcluster.archive_position");
-    private readonly string _inheritedFile = Path.Combine(dataDirectory, "pgcluster.archive_inherited");
+    private readonly string _positionFile = Path.Combine(dataDirectory, StateFiles[0]);
+    private readonly string _inheritedFile = Path.Combine(dataDirectory, StateFiles[1]);
     private readonly string _gapFile = Path.Combine(dataDirectory, GapFile);
 
     /// <summary>The files that wait for the archiver of a data directory.</summary>

@@ -9,12 +9,14 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="root">The root of the file system.</param>
 internal sealed class ConfigFileLocator(string dataDirectory, string root = "/")
 {
+    internal const string NoteFile = "pgcluster.config_file";
+
     private const string Name = "postgresql.conf";
 
     private readonly string _data = DataDirectoryProcesses.RealPath(dataDirectory);
 
     /// <summary>The data directory and its configuration file, a line each. A copy in another place must not use that file.</summary>
-    private string Note => Path.Combine(_data, "pgcluster.config_file");
+    private string Note => Path.Combine(_data, NoteFile);
 
     /// <summary>The file; empty for the one in the data directory.</summary>
     internal string Find() => OfLastStart() ?? Noted() ?? ByLayout();

@@ -49,6 +49,9 @@ internal sealed record LocalPostgresOptions
     /// <summary>Password file (libpq's passfile) for that user; none when empty.</summary>
     public string PassFile { get; init; } = "";
 
+    /// <summary>True for a server on another host. It has to give <see cref="Proof"/> too.</summary>
+    public bool IsRemote { get; init; }
+
     /// <summary>What the other nodes' servers have to prove.</summary>
     public ServerProof Proof { get; init; } = new();
 

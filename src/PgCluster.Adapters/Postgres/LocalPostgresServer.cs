@@ -56,7 +56,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
         Configuration = new ServerConfiguration(server, tracker, settings, managed);
         StandbySource = new StandbySource(
             server, tracker, db, settings, upstreamConfig, restore, leftovers, process, obstacles, probe, inspection, fromBackup);
-        Setup = new ServerSetup(server, newServer, survey);
+        Setup = new ServerSetup(server, newServer, survey, new ServerRelease(server, tracker, settings));
         Slots = slots;
         Inspection = serverInspection;
         Archive = archive;

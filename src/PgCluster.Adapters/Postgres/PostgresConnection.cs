@@ -56,7 +56,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
             SslMode = SslMode.Allow,
             GssEncryptionMode = GssEncryptionMode.Disable,
         };
-        if (isElsewhere)
+        if (isElsewhere || options.IsRemote)
         {
             options.Proof.Apply(ConnectionInfo.Empty, LibpqEnvironment.Current, settings);
         }

@@ -1,5 +1,3 @@
-using System.Text.Json;
-using Npgsql;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 
@@ -10,39 +8,8 @@ internal sealed class ServerInspection(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings,
     UpstreamConfig upstreamConfig) : IServerInspection
 {
-    public async Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken)
-    {
-        const string Databases =
-            "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
-
-        // pg_relation_size waits for a lock on the table; without a limit the session would stay in that queue after the agent has given
-        // up.
-        const string Unlogged = """
-            SET lock_timeout = '250ms';
-            SELECT string_agg(format('%s.%I.%I', current_database(), n.nspname, c.relname), E'\n' ORDER BY n.nspname, c.relname)
-            FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-            WHERE c.relpersistence = 'u' AND c.relkind IN ('r', 'S') AND pg_relation_size(c.oid) > 0
-            """;
-        var json = await db.RunAsync(Databases, cancellationToken);
-        var (tables, unread) = (new List<string>(), new List<string>());
-        foreach (var database in JsonElement.Parse(json ?? "[]").EnumerateArray().Select(d => d.GetString()!))
-        {
-            await using (var sql = new PostgresConnection(server.Options with { Database = database }, server.Time, server.Logger))
-            {
-                try
-                {
-                    tables.AddRange((await sql.ScalarAsync(Unlogged, server.Options.ConnectTimeout, cancellationToken))?.Split('\n') ?? []);
-                }
-                catch (Exception e) when (e is NpgsqlException or TimeoutException)
-                {
-                    PostgresLog.NotEntered(server.Logger, server.Options.NodeName, database, e.Message);
-                    unread.Add($"database {database} ({ServerInstance.Describe(e)})");
-                }
-            }
-        }
-
-        return new(tables, unread);
-    }
+    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
+        UnloggedTableSearch.RunAsync(server, db, cancellationToken);
 
     public async Task<NodeInspection> InspectServerAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken)
     {

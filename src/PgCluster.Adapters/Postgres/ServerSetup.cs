@@ -6,10 +6,13 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Creates the first server of a new cluster.</summary>
-internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServer, ServerSurvey survey) : IServerSetup
+internal sealed class ServerSetup(ServerInstance server, NewServerCheck newServer, ServerSurvey survey, ServerRelease release)
+    : IServerSetup
 {
     public Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
         survey.RunAsync(others, cancellationToken);
+
+    public Task ReleaseAsync(CancellationToken cancellationToken) => release.RunAsync(cancellationToken);
 
     public async Task<string> MakeNewAsync(NewServerOrder order, CancellationToken cancellationToken)
     {

@@ -13,7 +13,7 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamConfig upstreamConfig) : IReplicationSlots
 {
     /// <summary>Names of the slots that a standby has from its time as a primary.</summary>
-    private const string FormerSlotsFile = "pgcluster.former_slots";
+    internal const string FormerSlotsFile = "pgcluster.former_slots";
     private const string MarkingName = "pgcluster-slots";
     private static readonly TimeSpan MarkBudget = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan MarkPoll = TimeSpan.FromMilliseconds(200);

@@ -2,10 +2,12 @@ using Npgsql;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>The agent's connection to the local server.</summary>
-internal sealed class ServerSql(ServerInstance server, PostmasterTracker tracker) : IAsyncDisposable
+/// <summary>The agent's connection to a server.</summary>
+/// <param name="tracker">Null for a server on another host.</param>
+internal sealed class ServerSql(ServerInstance server, PostmasterTracker? tracker) : IAsyncDisposable
 {
-    private readonly PostgresConnection _sql = new(server.Options, server.Time, server.Logger, isGone: () => tracker.Find() is null);
+    private readonly PostgresConnection _sql =
+        new(server.Options, server.Time, server.Logger, isGone: () => tracker is not null && tracker.Find() is null);
 
     internal PostgresConnection Connection => _sql;
 
@@ -37,7 +39,7 @@ internal sealed class ServerSql(ServerInstance server, PostmasterTracker tracker
     {
         try
         {
-            return tracker.Find() is null ? null : await _sql.ScalarAsync(sql, server.Options.ConnectTimeout, cancellationToken);
+            return tracker?.Find() is null ? null : await _sql.ScalarAsync(sql, server.Options.ConnectTimeout, cancellationToken);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

@@ -12,15 +12,17 @@ internal static class ConnectionStringCommand
         var database = new Option<string?>("--database") { Description = "The database name. Default: postgres.database." };
         var user = new Option<string?>("--user") { Description = "The application's SQL role. Default: omitted from the string." };
         var caFile = new Option<string?>("--ca-file") { Description = "The path of the CA certificate on the application's host." };
+        var readOnly =
+            new Option<bool>("--read-only") { Description = "Use the poolers' read-only entry, which follows a healthy standby." };
         var command = new Command("connection-string", "Prints a connection string for applications, with timeouts that suit a failover.")
         {
-            driver, database, user, caFile,
+            driver, database, user, caFile, readOnly,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var (text, warnings) = await cluster.GetConnectionStringAsync(
-                parsed.GetValue(driver), Given(database), Given(user), Given(caFile), cancellationToken);
+                parsed.GetValue(driver), Given(database), Given(user), Given(caFile), parsed.GetValue(readOnly), cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(new ConnectionAdvice(text, warnings), OutputJson.Indented.ConnectionAdvice);

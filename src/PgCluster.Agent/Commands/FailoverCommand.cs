@@ -26,7 +26,8 @@ internal static class FailoverCommand
         };
         var command = new Command("failover", "Runs a planned failover: promotes a standby and demotes the current primary.")
         {
-            target, force, allowLoss, policy, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes, measure, uri
+            target, force, allowLoss, policy, ScheduleCommand.At,
+            OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes, measure, uri
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -40,6 +41,15 @@ internal static class FailoverCommand
                 Why = parsed.GetValue(OperationCommand.Why)!,
                 Actor = Caller.Name,
             };
+            if (parsed.GetValue(ScheduleCommand.At) is { } at)
+            {
+                return parsed.GetValue(measure) > 0
+                    ? throw new PgClusterException(
+                        Reason.InvalidArgument, "a scheduled failover cannot be measured; remove --at or --writers")
+                    : await ScheduleCommand.AddAsync(
+                        parsed, cluster, await cluster.PlanScheduleAsync(request, at, cancellationToken), cancellationToken);
+            }
+
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {

@@ -13,6 +13,11 @@ internal static class InitializeCommand
         {
             Description = "Adopt servers that have a new system identifier, after a restore or pg_upgrade, in place of those on record.",
         };
+        var fromPatroni = new Option<bool>("--from-patroni")
+        {
+            Description =
+                "Take the cluster over from the Patroni at patroni.urls: pause it, and wait until you have stopped it on every node.",
+        };
         var primary = new Option<string>("--primary")
         {
             Description = "With --new: the first primary. Default: the node with the highest weight.",
@@ -31,7 +36,8 @@ internal static class InitializeCommand
         var command = new Command(
             "initialize", "Adopts a running primary and its standbys without a restart, or creates a new cluster with --new.")
         {
-            isNew, replace, primary, locale, encoding, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+            isNew, replace, fromPatroni, primary, locale, encoding,
+            OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -40,6 +46,7 @@ internal static class InitializeCommand
             {
                 New = parsed.GetValue(isNew),
                 Replace = parsed.GetValue(replace),
+                FromPatroni = parsed.GetValue(fromPatroni),
                 Primary = parsed.GetRequiredValue(primary),
                 Locale = parsed.GetRequiredValue(locale),
                 Encoding = parsed.GetRequiredValue(encoding),

@@ -13,9 +13,19 @@ internal static class NodeSetCommand
             new Option<int?>("--weight") { Description = "The node's priority among otherwise equal candidates. A higher weight wins." };
         var noFailover =
             new Option<bool?>("--no-failover") { Description = "With true, the node is never promoted. With false, it may be." };
-        var command = new Command("set", "Changes a node's failure domain, weight or no_failover setting in etcd.")
+        var noSync = new Option<bool?>("--no-sync") { Description = "With true, the node is never a synchronous standby." };
+        var priority = new Option<int?>("--sync-priority") { Description = "The priority as a synchronous standby. A higher one wins." };
+        var upstreams = new Option<string?>("--replicate-from")
         {
-            name, domain, weight, noFailover, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+            Description = "The nodes to stream from instead of the primary, separated by commas. An empty string ends the cascade.",
+        };
+        var cloneFrom = new Option<bool?>("--clone-from") { Description = "With true, other nodes take their base backups from this one." };
+        var noReads = new Option<bool?>("--no-load-balance") { Description = "With true, the standby serves no load-balanced reads." };
+        var tags = new Option<string?>("--tags") { Description = "The node's labels as name=value, separated by commas." };
+        var command = new Command("set", "Changes a node's options for failovers, replication and reads in etcd.")
+        {
+            name, domain, weight, noFailover, noSync, priority, upstreams, cloneFrom, noReads, tags,
+            OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -26,6 +36,12 @@ internal static class NodeSetCommand
                 FailureDomain = parsed.GetValue(domain),
                 Weight = parsed.GetValue(weight),
                 NoFailover = parsed.GetValue(noFailover),
+                NoSync = parsed.GetValue(noSync),
+                SyncPriority = parsed.GetValue(priority),
+                ReplicateFrom = Split(parsed.GetValue(upstreams)),
+                CloneFrom = parsed.GetValue(cloneFrom),
+                NoLoadBalance = parsed.GetValue(noReads),
+                Tags = Split(parsed.GetValue(tags)),
                 Why = parsed.GetRequiredValue(OperationCommand.Why),
                 Actor = Caller.Name,
             };
@@ -40,4 +56,7 @@ internal static class NodeSetCommand
         });
         return command;
     }
+
+    private static string[]? Split(string? list) =>
+        list?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 }

@@ -9,6 +9,7 @@ namespace PgCluster.Agent.Commands;
 /// The JSON that commands print, for each type that one prints. Programs read it: names and order of its properties stay.
 /// </summary>
 [JsonSourceGenerationOptions(GenerationMode = JsonSourceGenerationMode.Metadata, UseStringEnumConverter = true)]
+[JsonSerializable(typeof(IReadOnlyList<ScheduledOperation>))]
 [JsonSerializable(typeof(IReadOnlyList<ClusterNode>), TypeInfoPropertyName = "Nodes")]
 [JsonSerializable(typeof(IReadOnlyList<NodeHealth>), TypeInfoPropertyName = "Health")]
 [JsonSerializable(typeof(IReadOnlyList<DurabilityVerdict>), TypeInfoPropertyName = "Durability")]

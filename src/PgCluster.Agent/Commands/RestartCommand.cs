@@ -11,7 +11,7 @@ internal static class RestartCommand
         var pending = new Option<bool>("--pending") { Description = "Restart only nodes whose changed settings require a restart." };
         var command = new Command("restart", "Restarts PostgreSQL one node at a time. The primary is restarted last, without a failover.")
         {
-            nodes, pending, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
+            nodes, pending, ScheduleCommand.At, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -23,6 +23,12 @@ internal static class RestartCommand
                 Why = parsed.GetValue(OperationCommand.Why)!,
                 Actor = Caller.Name,
             };
+            if (parsed.GetValue(ScheduleCommand.At) is { } at)
+            {
+                var planned = await cluster.PlanScheduleAsync(request, at, cancellationToken);
+                return await ScheduleCommand.AddAsync(parsed, cluster, planned, cancellationToken);
+            }
+
             return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
                 MayBeEmpty = true,

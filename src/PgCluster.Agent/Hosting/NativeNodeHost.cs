@@ -90,7 +90,9 @@ internal sealed partial class NativeNodeHost(
         node.ContinueFrom(parts.Memory);
 
         using var stop = new CancellationTokenSource();
-        var working = services.RunAsync(node, attempt, stop, handover.EndAsync, operations.UntilIdleAsync);
+        var schedule = new ScheduleLoop(cluster, self.Name, operations, logs.CreateLogger<ScheduleLoop>());
+        var working = services.RunAsync(
+            node, attempt, stop, token => Task.WhenAll(handover.EndAsync(token), schedule.RunAsync(token)), operations.UntilIdleAsync);
         var changed = membership.Changed.ContinueWith(
             _ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
         var ending = StopWhenAskedAsync(agentStop, operations, stop, cancellationToken);

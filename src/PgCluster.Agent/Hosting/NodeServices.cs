@@ -62,7 +62,8 @@ internal sealed class NodeServices(
         ]);
         _checks = new(token => ClusterConnection.CheckOnceAsync(loaded, time, token), time, logs.CreateLogger<CheckGauges>());
         var health = new HealthGauges(Health, Consensus, config);
-        new NodeEndpoints(node, parts.Poolers, lag, health, _checks, config.Name, self.Name, loaded.File).Map(_server.App);
+        new HealthEndpoints(node, lag, Health, self, config).Map(_server.App);
+        new MetricsEndpoint(node, parts.Poolers, lag, health, _checks, config.Name, self.Name, loaded.File).Map(_server.App);
         return _listening = Task.Run(() => Task.WhenAll(Listeners.Select(l => l.StartAsync())));
     }
 
@@ -95,6 +96,7 @@ internal sealed class NodeServices(
             node.RunAsync(stop.Token),
             Health.RunAsync(stop.Token, attempt.Asked),
             Consensus.RunAsync(stop.Token),
+            config.Agent.Callback.Count == 0 ? Task.CompletedTask : RunCallbacksAsync(node, stop.Token),
             beside?.Invoke(stop.Token) ?? Task.CompletedTask,
             _pgcm is null ? Task.CompletedTask : ServeAsync(_pgcm, []),
             .. parts.Poolers.Select(p => ControlledPoolers.ServeAsync(p, config, store, time, logs, stop.Token, attempt.Asked)),
@@ -128,5 +130,17 @@ internal sealed class NodeServices(
         {
             await listener.DisposeAsync();
         }
+    }
+
+    private async Task RunCallbacksAsync(AgentLoop node, CancellationToken cancellationToken)
+    {
+        var program = config.Agent.Callback;
+        var callback = new RoleCallback(
+            (happened, role, token) => ProgramRunner.RunCheckedAsync(
+                new(program[0], [.. program.Skip(1), happened, role, config.Name]) { MayLeaveChildren = true },
+                Reason.InvalidConfiguration, config.Roles.HookTimeout, time, token),
+            logs.CreateLogger<RoleCallback>());
+        node.Probed = callback.Observe;
+        await callback.RunAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

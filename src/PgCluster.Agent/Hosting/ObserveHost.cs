@@ -16,6 +16,11 @@ internal static class ObserveHost
     public static async Task<int> RunAsync(
         LoadedConfig loaded, string name, HostPort? http, bool rehearses, CancellationToken cancellationToken)
     {
+        if (!loaded.Config.Manager.Has(ManagerCapability.Agents))
+        {
+            throw loaded.Config.Manager.Unsupported("pgcluster observe", name);
+        }
+
         // Without its certificate it would reach no agent, and vote against all of them.
         if (CertificateFiles.Read(loaded.Config).FirstOrDefault(file => file.Problem.Length > 0) is { } unusable)
         {

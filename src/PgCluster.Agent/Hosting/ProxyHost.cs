@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
@@ -11,7 +10,7 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary><c>pgcluster proxy</c>: keeps one PgBouncer pointed to the primary, and keeps its pauses when no agent does.</summary>
-internal static class ProxyHost
+internal static partial class ProxyHost
 {
     public static async Task<int> RunAsync(LoadedConfig loaded, string poolerName, bool rehearses, CancellationToken cancellationToken)
     {
@@ -25,7 +24,8 @@ internal static class ProxyHost
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
-        await using var store = new EtcdStore(StoreOptions.From(config), time, logs.CreateLogger<EtcdStore>());
+        await using var store = ClusterManagers.OpenStore(config, time, logs);
+        await using var sites = new ClusterSites(config, store, time);
 
         // A pooler beside a node is kept by the node's agent, every other by its own proxy: each has exactly one keeper.
         ControlledPooler[] kept = config.Nodes.All(n => n.Agent != pooler.Keeper) ? [new ControlledPooler(config, pooler, time, logs)] : [];
@@ -36,7 +36,7 @@ internal static class ProxyHost
             while (!signals.Token.IsCancellationRequested)
             {
                 var attempt = handoff.Next;
-                await RunAsync(config, pooler, kept, store, handoff, attempt, time, logs, signals.Token);
+                await RunAsync(config, pooler, kept, store, sites, handoff, attempt, time, logs, signals.Token);
                 if (attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, kept, null, signals.Token))
                 {
                     await handoff.EndStreamsAsync(signals.Token);
@@ -57,15 +57,15 @@ internal static class ProxyHost
 
     /// <summary>Works until a successor asks for the work, or the token ends it.</summary>
     private static async Task RunAsync(
-        ClusterConfig config, PoolerConfig pooler, ControlledPooler[] kept, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt,
-        TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
+        ClusterConfig config, PoolerConfig pooler, ControlledPooler[] kept, IClusterStore store, ClusterSites sites, DaemonHandoff handoff,
+        HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
         await using var server = DaemonServer.Create(kept.Length > 0 ? pooler.Keeper : null, pooler.Http, config, handoff, time);
-        await using var console = ControlledPooler.OpenConsole(pooler, time);
+        var template = ControlledPooler.TemplateOf(config, pooler);
+        await using var console = ControlledPooler.OpenConsole(pooler, time, template);
         var report = new LeasedKey(
             store, StoreKeys.Proxies + pooler.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time,
             logs.CreateLogger<LeasedKey>());
-        var template = new PoolerTemplate(pooler.TemplateFile, pooler.ConfigFile, config.Postgres.Database);
         var follower = new PoolerFollower(
             pooler.Name, console, template,
             new PoolerFollowerOptions { PoolerTimeout = config.Proxy.PoolerTimeout, RetryInterval = config.Proxy.RetryInterval },
@@ -75,14 +75,27 @@ internal static class ProxyHost
             Changed = report.Wake,
         };
         var watch = new TemplateWatch(
-            pooler.Name, console, template, [.. config.Nodes.Select(n => new PrimaryAddress(n.Host, n.Port))], config.Proxy.PoolerTimeout,
-            time, logs.CreateLogger<TemplateWatch>())
+            pooler.Name, console, template, () => [.. sites.Last.Config.Nodes.Select(n => new PrimaryAddress(n.Host, n.Port))],
+            config.Proxy.PoolerTimeout, time, logs.CreateLogger<TemplateWatch>())
         {
             Changed = report.Wake,
         };
         var stream = new PrimaryKeyStream(
             store, [config.Etcd.PrimaryKey, StoreKeys.Redirect], config.Proxy.PollInterval, config.Proxy.GetTimeout,
             time, logs.CreateLogger<PrimaryKeyStream>());
+        string? silence = null;
+        if (kept is [var own] && sites.Last.Agentless is not null)
+        {
+            own.Complete = info => info with
+            {
+                PointsTo = info.PointsTo ?? follower.State.Target?.Address.ToHostAndPort(),
+                RepointError = watch.Mistake ?? follower.State.Complaint ?? (follower.State.Target is null ? silence : null)
+                    ?? follower.State.LastError,
+            };
+        }
+
+        var log = logs.CreateLogger(typeof(ProxyHost));
+        var readers = new ReaderStream(config, pooler, token => ObserveAsync(template, sites, token), time, log);
         if (kept.Length > 0)
         {
             server.Serve(
@@ -108,8 +121,11 @@ internal static class ProxyHost
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task[] work =
         [
-            follower.RunAsync(stream.ReadAllAsync(stop.Token).AsWantedTargets(config.Etcd.PrimaryKey, CancellationToken.None), stop.Token),
+            follower.RunAsync(
+                readers.AddTo(stream.ReadAllAsync(stop.Token).AsWantedTargets(config.Etcd.PrimaryKey, CancellationToken.None), stop.Token),
+                stop.Token),
             watch.RunAsync(stop.Token),
+            sites.TrackAsync(warning => LogManagerSilent(log, silence = warning), stop.Token),
             report.RunAsync(
                 () => Describe(pooler.Name, follower.State, watch.Mistake ?? follower.State.Complaint), stop.Token, attempt.Asked),
             .. kept.Select(k => ControlledPoolers.ServeAsync(k, config, store, time, logs, stop.Token, attempt.Asked)),
@@ -125,9 +141,21 @@ internal static class ProxyHost
         }
     }
 
+    /// <summary>The nodes, if the template has read-only entries. It also loads the list of nodes if the file has none.</summary>
+    private static async Task<IReadOnlyList<ClusterNode>?> ObserveAsync(
+        PoolerTemplate template, ClusterSites sites, CancellationToken cancellationToken)
+    {
+        var hasReaders = template.ReadEntries().HasReaders;
+        var site = hasReaders || sites.Last.Config.Nodes.Count == 0 ? await sites.NowAsync(cancellationToken) : null;
+        return hasReaders ? [.. (await site!.Observer.ObserveNodesAsync(cancellationToken)).Select(n => n.Node)] : null;
+    }
+
     private static string Describe(string pooler, PoolerFollowerState state, string? mistake) =>
         new ProxyReport(
             pooler, state.Revision, state.Target?.Address.ToString(), state.LastError, ProductVersion.Text, state.Rehearsed,
             state.Objection, mistake)
             .ToJson();
+
+    [LoggerMessage(2032, LogLevel.Warning, "{Warning}")]
+    private static partial void LogManagerSilent(ILogger logger, string warning);
 }

@@ -27,7 +27,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
     {
         Config = pooler;
         _time = time;
-        _console = OpenConsole(pooler, time);
+        _console = OpenConsole(pooler, time, TemplateOf(config, pooler));
         _restart = new PgBouncerRestart(
             config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
         _logger = logs.CreateLogger<ControlledPooler>();
@@ -41,10 +41,20 @@ internal sealed class ControlledPooler : IAsyncDisposable
 
     public PauseLeases Keeper { get; }
 
-    public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time) =>
-        new(AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
+    /// <param name="template">Says which databases follow the primary; null if all do.</param>
+    public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time, PoolerTemplate? template = null) =>
+        new(AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time)
+        {
+            ReadEntries = () => template?.ReadEntries() ?? new(null),
+        };
 
-    public Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
+    public static PoolerTemplate TemplateOf(ClusterConfig config, PoolerConfig pooler) =>
+        new(pooler.TemplateFile, pooler.ConfigFile, config.Postgres.Database);
+
+    /// <summary>Adds what only the proxy knows to a probe.</summary>
+    public Func<PoolerInfo, PoolerInfo> Complete { get; set; } = info => info;
+
+    public async Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken) => Complete(await _probe.ProbeAsync(cancellationToken));
 
     public Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken) =>
         _console.ShowBusyServersAsync(cancellationToken);

@@ -23,12 +23,15 @@ internal sealed record ClusterPicture(
         var primaries = Nodes.Where(TopologyTree.Writes).Select(n => n.Name).ToList();
         var running = Nodes.Count(n => n.State == NodeState.Running);
         var hasQuorum = Summary is { Quorum: true };
+        _ = Enum.TryParse<ClusterManager>(Summary?.Manager, ignoreCase: true, out var manager);
         var headline = Line.Of(name, Tone.Strong)
             .Note(
                 primaries switch { [] => "NO PRIMARY", [var one] => $"primary {one}", _ => "SPLIT BRAIN" },
                 primaries.Count == 1 ? Tone.Good : Tone.Bad)
             .Note($"nodes {running}/{Nodes.Count}", running == Nodes.Count ? Tone.Plain : Tone.Warn)
-            .Note(hasQuorum ? "etcd has quorum" : "NO QUORUM in etcd", hasQuorum ? Tone.Plain : Tone.Bad);
+            .Note(
+                !manager.Has(ManagerCapability.Agents) ? null : hasQuorum ? "etcd has quorum" : "NO QUORUM in etcd",
+                hasQuorum ? Tone.Plain : Tone.Bad);
         List<Line> lines = [headline];
         if (Summary?.Suspension is { } suspension)
         {
@@ -38,7 +41,7 @@ internal sealed record ClusterPicture(
         }
         else if (Summary is { Quorum: true })
         {
-            var mode = Enum.TryParse<ClusterManager>(Summary.Manager, true, out var manager) && !manager.Has(ManagerCapability.Elections)
+            var mode = !manager.Has(ManagerCapability.Elections)
                 ? $"by {manager}"
                 : Summary.Automatic ? "automatic" : "manual";
             headline.Note($"failover {mode}").Note(Election?.Winner is { } next ? $"candidate {next}" : null);

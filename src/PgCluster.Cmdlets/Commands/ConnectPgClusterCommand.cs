@@ -48,6 +48,20 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     [ArgumentCompleter(typeof(OptionCompleter))]
     public Hashtable? Option { get; set; }
 
+    /// <summary>
+    /// The URL of the REST API of one or more members of a Patroni cluster, such as <c>https://db1:8008</c>. The cluster needs no
+    /// configuration file, agents or etcd. The <c>-Tls</c> parameters then apply to Patroni.
+    /// </summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string[]? Patroni { get; set; }
+
+    /// <summary>The user and password of Patroni's REST API. Only a failover needs them. Requires <c>-Patroni</c>.</summary>
+    [Parameter]
+    [Credential]
+    [ValidateNotNull]
+    public PSCredential? Credential { get; set; }
+
     /// <inheritdoc/>
     protected override void PrepareProcess()
     {
@@ -60,15 +74,28 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
         }
 
         _overrides = OptionTable.Read(Option);
-        Add("tls.ca_file", TlsCaFile);
-        Add("tls.cert_file", TlsCertFile);
-        Add("tls.key_file", TlsKeyFile);
+        var section = Patroni is null ? "tls" : "patroni";
+        Add($"{section}.ca_file", TlsCaFile);
+        Add($"{section}.cert_file", TlsCertFile);
+        Add($"{section}.key_file", TlsKeyFile);
+        if (Patroni is not null)
+        {
+            _overrides["patroni.urls"] = string.Join(',', Patroni);
+        }
     }
 
     /// <inheritdoc/>
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        if (_file is null && !_overrides.ContainsKey("cluster.name") && !ClusterConfiguration.IsInEnvironment)
+        if (Credential is not null && Patroni is null)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "-Credential applies only to Patroni's REST API")
+            {
+                Remedy = "add -Patroni, or remove -Credential",
+            };
+        }
+
+        if (_file is null && Patroni is null && !_overrides.ContainsKey("cluster.name") && !ClusterConfiguration.IsInEnvironment)
         {
             throw new PgClusterException(Reason.InvalidConfiguration, "no cluster name or configuration file was specified")
             {
@@ -78,12 +105,14 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
             };
         }
 
-        var session = PgClusterSession.Open(_file, _overrides);
+        var session = Patroni is null ? PgClusterSession.Open(_file, _overrides) : await PgClusterSession.OpenPatroniAsync(
+            _file, _overrides, Credential is { } login ? (login.UserName, () => login.GetNetworkCredential().Password) : null,
+            cancellationToken);
         _sessions.Add(session);
         pipeline.Verbose(
-            $"Opened cluster '{session.Cluster}' from {session.ConfigFile ?? "the environment"} "
+            $"Opened cluster '{session.Cluster}' from {session.ConfigFile ?? Patroni?[0] ?? "the environment"} "
             + $"with nodes {string.Join(", ", session.Nodes)}.");
-        if (session is { Nodes: [], ConfigFile: { } file })
+        if (session is { Nodes: [], ConfigFile: { } file } && session.Use().HasAgents)
         {
             pipeline.Warning($"{file} lists no nodes. Add a [[nodes]] table for each PostgreSQL server.");
         }

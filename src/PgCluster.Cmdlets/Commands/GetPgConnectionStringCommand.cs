@@ -30,11 +30,17 @@ public sealed class GetPgConnectionStringCommand : ClusterCmdlet
     [ValidateNotNullOrEmpty]
     public string? CaFile { get; set; }
 
+    /// <summary>
+    /// Returns a string for reads, which uses the poolers' read-only entry for the database. That entry follows a healthy standby.
+    /// </summary>
+    [Parameter]
+    public SwitchParameter ReadOnly { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Reading the settings of the poolers of cluster '{Session.Cluster}'.");
-        var (text, warnings) = await Cluster.GetConnectionStringAsync(Driver, Database, User, CaFile, cancellationToken);
+        var (text, warnings) = await Cluster.GetConnectionStringAsync(Driver, Database, User, CaFile, ReadOnly, cancellationToken);
         foreach (var warning in warnings)
         {
             pipeline.Warning(warning);

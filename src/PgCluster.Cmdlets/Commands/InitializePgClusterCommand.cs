@@ -29,8 +29,12 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
     [ValidateNotNullOrEmpty]
     public string Encoding { get; set; } = "UTF8";
 
-    /// <summary>The timeout in seconds for <c>initdb</c>, and again for the standbys to start streaming.</summary>
+    /// <summary>
+    /// With <c>-New</c>, the timeout in seconds for <c>initdb</c>, and again for the standbys to start streaming. With <c>-FromPatroni</c>,
+    /// the time that you have to stop Patroni.
+    /// </summary>
     [Parameter(ParameterSetName = "New")]
+    [Parameter(ParameterSetName = "Patroni")]
     [ValidateRange(1, 604800)]
     [Duration(InSeconds = true)]
     public double TimeoutSec { get; set; } = 600;
@@ -40,6 +44,13 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
     /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = "Replace")]
     public SwitchParameter Replace { get; set; }
+
+    /// <summary>
+    /// Takes the cluster over from the Patroni at <c>patroni.urls</c>, with its settings, <c>pg_hba.conf</c>, tags, slots and synchronous
+    /// mode. The cmdlet pauses Patroni, and then waits until you have stopped it on every node.
+    /// </summary>
+    [Parameter(Mandatory = true, ParameterSetName = "Patroni")]
+    public SwitchParameter FromPatroni { get; set; }
 
     /// <summary>Returns every preflight check with its evidence and remedy, and changes nothing.</summary>
     [Parameter]
@@ -52,6 +63,7 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
         {
             New = New,
             Replace = Replace,
+            FromPatroni = FromPatroni,
             Primary = Primary,
             Locale = Locale,
             Encoding = Encoding,
@@ -73,7 +85,7 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
 
         var change = New ? $"Create cluster '{plan.Cluster}' with primary {plan.To}"
             : Replace ? $"Replace the system identifier of cluster '{plan.Cluster}' with that of primary {plan.To}"
-            : $"Adopt cluster '{plan.Cluster}' with primary {plan.To}";
+            : $"Adopt cluster '{plan.Cluster}' with primary {plan.To}{(FromPatroni ? ", once you have stopped Patroni" : "")}";
         await new OperationPrompt(pipeline, operation, change).RunAsync(cancellationToken);
     }
 }

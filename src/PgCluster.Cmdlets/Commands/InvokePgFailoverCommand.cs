@@ -6,7 +6,7 @@ namespace PgCluster.Commands;
 
 /// <summary>Runs a planned failover to another node, which other PostgreSQL tools call a *switchover*.</summary>
 [Cmdlet(VerbsLifecycle.Invoke, "PgFailover", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
-[OutputType(typeof(OperationReport), typeof(PlanStep))]
+[OutputType(typeof(OperationReport), typeof(PlanStep), typeof(ScheduledOperation))]
 public sealed class InvokePgFailoverCommand : FailoverCmdlet
 {
     /// <inheritdoc cref="MembershipCmdlet.Reason"/>
@@ -14,9 +14,23 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
     [ValidateNotNull]
     public string Reason { get; set; } = "";
 
+    /// <summary>
+    /// Schedules the operation for this time, and returns at once. The leader's agent checks the cluster again and runs it then. See
+    /// <c>Get-PgScheduledOperation</c>.
+    /// </summary>
+    [Parameter]
+    public DateTimeOffset? At { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        if (At is { } at)
+        {
+            await SchedulePrompt.RunAsync(
+                pipeline, Cluster, await Cluster.PlanScheduleAsync(Request(Reason), at, cancellationToken), cancellationToken);
+            return;
+        }
+
         var operation = await Cluster.PrepareAsync(Request(Reason), cancellationToken);
         var plan = operation.Plan;
         await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{From(plan)} to {plan.To}")

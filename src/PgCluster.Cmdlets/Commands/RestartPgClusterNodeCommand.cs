@@ -6,7 +6,7 @@ namespace PgCluster.Commands;
 
 /// <summary>Performs a rolling restart of PostgreSQL.</summary>
 [Cmdlet(VerbsLifecycle.Restart, "PgClusterNode", SupportsShouldProcess = true)]
-[OutputType(typeof(OperationReport), typeof(PlanStep))]
+[OutputType(typeof(OperationReport), typeof(PlanStep), typeof(ScheduledOperation))]
 public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
 {
     // Nodes come one by one through the pipeline, and their order is a question about all of them.
@@ -31,6 +31,10 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     [Parameter]
     [ValidateNotNull]
     public string Reason { get; set; } = "";
+
+    /// <inheritdoc cref="InvokePgFailoverCommand.At"/>
+    [Parameter]
+    public DateTimeOffset? At { get; set; }
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
@@ -61,9 +65,16 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
         }
     }
 
-    private static async Task RestartAsync(
+    private async Task RestartAsync(
         ClusterConnection cluster, RestartRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        if (At is { } at)
+        {
+            await SchedulePrompt.RunAsync(
+                pipeline, cluster, await cluster.PlanScheduleAsync(request, at, cancellationToken), cancellationToken);
+            return;
+        }
+
         var operation = await cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         if (plan.HasNothingToDo)

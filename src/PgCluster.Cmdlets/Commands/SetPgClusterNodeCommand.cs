@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>Changes the failure domain, weight or failover eligibility of a node without a restart.</summary>
+/// <summary>Changes a node's options for failovers, replication and reads without a restart.</summary>
 [Cmdlet(VerbsCommon.Set, "PgClusterNode", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Medium)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class SetPgClusterNodeCommand : MembershipCmdlet
@@ -32,6 +32,41 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     [ArgumentCompleter(typeof(BooleanCompleter))]
     public bool? NoFailover { get; set; }
 
+    /// <summary><c>$true</c> prevents the node from being a synchronous standby, and <c>$false</c> allows it.</summary>
+    [Parameter]
+    [ArgumentCompleter(typeof(BooleanCompleter))]
+    public bool? NoSync { get; set; }
+
+    /// <summary>
+    /// The priority as a synchronous standby. A node is used only while too few nodes with a higher priority are available.
+    /// </summary>
+    [Parameter]
+    [ValidateRange(0, int.MaxValue)]
+    public int? SyncPriority { get; set; }
+
+    /// <summary>The nodes to stream from instead of the primary, in order of preference. <c>@()</c> ends the cascade.</summary>
+    [Parameter]
+    [ValidateNotNull]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[]? ReplicateFrom { get; set; }
+
+    /// <summary><c>$true</c> makes the other nodes take their base backups from this standby.</summary>
+    [Parameter]
+    [ArgumentCompleter(typeof(BooleanCompleter))]
+    public bool? CloneFrom { get; set; }
+
+    /// <summary><c>$true</c> excludes the standby from load-balanced reads.</summary>
+    [Parameter]
+    [ArgumentCompleter(typeof(BooleanCompleter))]
+    public bool? NoLoadBalance { get; set; }
+
+    /// <summary>
+    /// The labels that replace those of the node, such as <c>'dc=east'</c>. The HTTP health endpoints can filter by them.
+    /// </summary>
+    [Parameter]
+    [ValidateNotNull]
+    public string[]? Tag { get; set; }
+
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
         EachNodeAsync(Name, name => SetAsync(name, pipeline, cancellationToken), cancellationToken);
@@ -40,7 +75,9 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     {
         var request = new SetNodeRequest
         {
-            Name = name, FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, Why = Reason, Actor = Caller.Name,
+            Name = name, FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, NoSync = NoSync,
+            SyncPriority = SyncPriority, ReplicateFrom = ReplicateFrom, CloneFrom = CloneFrom, NoLoadBalance = NoLoadBalance, Tags = Tag,
+            Why = Reason, Actor = Caller.Name,
         };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;

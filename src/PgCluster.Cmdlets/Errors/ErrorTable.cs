@@ -79,6 +79,9 @@ public static class ErrorTable
         Reason.PacemakerUnavailable => new(
             "PacemakerUnavailable", ErrorCategory.ResourceUnavailable,
             "Run crm_mon -1 on the node that the message names, then run Test-PgCluster."),
+        Reason.PatroniUnavailable => new(
+            "PatroniUnavailable", ErrorCategory.ResourceUnavailable,
+            "Check the URL of Patroni's REST API, and run patronictl list on one of its hosts."),
         Reason.PoolerNotFound => new(
             "PoolerNotFound", ErrorCategory.ObjectNotFound, "Run Get-PgPooler to list the poolers."),
         Reason.PoolerUnreachable => new(

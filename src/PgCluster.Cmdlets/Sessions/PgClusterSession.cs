@@ -71,23 +71,14 @@ public sealed class PgClusterSession
 
     /// <summary>Opens a cluster; what it logs goes to the streams of the cmdlet that is at work.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
-    internal static PgClusterSession Open(string? configFile, IReadOnlyDictionary<string, string>? overrides = null) => new(
-        ClusterConnection.Open(configFile, overrides, log: static (level, text) =>
-        {
-            switch (level)
-            {
-                case ClientLogLevel.Debug:
-                    Cmdlets.CmdletPipeline.Current?.Debug(text);
-                    break;
-                case ClientLogLevel.Information:
-                    Cmdlets.CmdletPipeline.Current?.Verbose(text);
-                    break;
-                default:
-                    Cmdlets.CmdletPipeline.Current?.Warning(text);
-                    break;
-            }
-        }),
-        TimeProvider.System.GetUtcNow());
+    internal static PgClusterSession Open(string? configFile, IReadOnlyDictionary<string, string>? overrides = null) =>
+        new(ClusterConnection.Open(configFile, overrides, log: Log), TimeProvider.System.GetUtcNow());
+
+    /// <inheritdoc cref="ClusterConnection.OpenPatroniAsync"/>
+    internal static async Task<PgClusterSession> OpenPatroniAsync(
+        string? configFile, IReadOnlyDictionary<string, string> overrides, (string, Func<string>)? login,
+        CancellationToken cancellationToken) => new(
+        await ClusterConnection.OpenPatroniAsync(configFile, overrides, login, Log, cancellationToken), TimeProvider.System.GetUtcNow());
 
     /// <summary>The open connection.</summary>
     internal ClusterConnection Use() => IsOpen
@@ -118,5 +109,21 @@ public sealed class PgClusterSession
         }
 
         await _connection.DisposeAsync();
+    }
+
+    private static void Log(ClientLogLevel level, string text)
+    {
+        switch (level)
+        {
+            case ClientLogLevel.Debug:
+                Cmdlets.CmdletPipeline.Current?.Debug(text);
+                break;
+            case ClientLogLevel.Information:
+                Cmdlets.CmdletPipeline.Current?.Verbose(text);
+                break;
+            default:
+                Cmdlets.CmdletPipeline.Current?.Warning(text);
+                break;
+        }
     }
 }

@@ -40,7 +40,21 @@ internal abstract class AgentContext(
     public ReportKey Report { get; } = new(self.Name, PlaceOf(machine, self), config.Agent.StateTtl, store);
 
     /// <summary>The server as last probed; null before the first probe.</summary>
-    public PostgresStatus? Status { get; set; }
+    public PostgresStatus? Status
+    {
+        get;
+        set
+        {
+            field = value;
+            if (value is not null && IsManaging(value))
+            {
+                Probed?.Invoke(value);
+            }
+        }
+    }
+
+    /// <summary>Called with each probe of a server that belongs to the cluster. It must not block.</summary>
+    public Action<PostgresStatus>? Probed { get; set; }
 
     /// <summary>The nodes out of service, as last read.</summary>
     public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes { get; private set; } = new Dictionary<string, NodeSuspension>();
@@ -69,6 +83,8 @@ internal abstract class AgentContext(
 
         return status;
     }
+
+    private protected virtual bool IsManaging(PostgresStatus status) => true;
 
     /// <summary>Adds facts that only the agent knows to a probe.</summary>
     private protected virtual PostgresStatus Complete(PostgresStatus status) => status;

@@ -9,6 +9,7 @@ namespace PgCluster.Engine.Agent;
 internal abstract class AgentLoop
 {
     private string? _lastLogged;
+    private long? _roundAt;
 
     /// <summary>The server as last probed; null before the first probe.</summary>
     public PostgresStatus? LastStatus => Node.Status;
@@ -21,6 +22,12 @@ internal abstract class AgentLoop
 
     /// <summary>The last leader and its WAL position, as last read; null if unknown, or if the agents do not elect leaders.</summary>
     public virtual LastLeader? LastLeader => null;
+
+    /// <summary>The time since the main loop last began a round; zero before the first.</summary>
+    public TimeSpan SinceRound => _roundAt is { } at ? Node.Time.GetElapsedTime(at) : TimeSpan.Zero;
+
+    /// <inheritdoc cref="AgentContext.Probed"/>
+    public Action<PostgresStatus>? Probed { get => Node.Probed; set => Node.Probed = value; }
 
     /// <summary>The commands that this agent serves to clients and other agents.</summary>
     public abstract AgentCommands Commands { get; }
@@ -60,6 +67,7 @@ internal abstract class AgentLoop
         {
             try
             {
+                _roundAt = Node.Time.GetTimestamp();
                 await ReconcileAsync(cancellationToken);
             }
             catch (PgClusterException e)

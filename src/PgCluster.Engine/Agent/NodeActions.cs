@@ -11,6 +11,7 @@ internal sealed class NodeActions(
 {
     private readonly NodeSlots _slots = new(node);
     private readonly NodeAdvice _advice = new(node);
+    private readonly NodeRelease _release = new(node);
 
     // Until failover.pause_expiry has passed, the command that created the redirect may still hold a pause.
     private readonly RedirectSettler _redirects =
@@ -29,7 +30,10 @@ internal sealed class NodeActions(
             failover.OnPrimaryServes(server);
             await leader.RecordProgressAsync(server, state.Synchronous, situation.OperationRuns, cancellationToken);
             await _redirects.ReconcileAsync(state, cancellationToken);
-            await _slots.ReconcileAsync(server, null, cancellationToken);
+            var withAllStandbys = node.Config.Nodes.Any(n => n.Cascades)
+                ? (await node.ReadCascadeAsync(node.Self.Name, cancellationToken)).WithIndirectStandbys(server)
+                : server;
+            await _slots.ReconcileAsync(withAllStandbys, null, cancellationToken);
         }
         else if (action == NodeAction.Follow)
         {
@@ -122,6 +126,9 @@ internal sealed class NodeActions(
 
                 // Releasing the lease also disarms the watchdog, which must not kill that server, and lets another node be elected.
                 await node.Lease.ReleaseAsync("the data directory belongs to another cluster", cancellationToken);
+                break;
+            case NodeAction.Release:
+                await _release.ContinueAsync(situation.Server, cancellationToken);
                 break;
             case NodeAction.Wait:
                 node.LogOnce(NodeLog.Waiting, node.WaitsFor!);

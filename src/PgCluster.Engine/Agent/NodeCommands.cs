@@ -230,8 +230,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         while (true)
         {
             _node.Status = await _node.Server.ProbeAsync(cancellationToken);
-            if (_node.Status is { State: NodeState.Running, Role: NodeRole.Standby } && _node.Status.UpstreamAddress == wanted
-                && _node.Status.Timeline >= timeline)
+            if (_node.Status.IsReplayingDelayed
+                || (_node.Status is { State: NodeState.Running, Role: NodeRole.Standby } && _node.Status.UpstreamAddress == wanted
+                    && _node.Status.Timeline >= timeline))
             {
                 _node.Wake();
                 return;

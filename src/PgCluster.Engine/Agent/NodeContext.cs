@@ -89,6 +89,9 @@ internal sealed class NodeContext : AgentContext
     /// </summary>
     public string? WaitsFor { get; set; }
 
+    /// <summary>True once <see cref="NodeRelease"/> has finished, until the cluster is initialized again.</summary>
+    public bool IsReleased { get; set; }
+
     /// <summary>The latest report of another node while it was the leader; null if this agent has seen no other leader.</summary>
     public NodeReport? LastLeaderReport { get; set; }
 
@@ -194,6 +197,7 @@ internal sealed class NodeContext : AgentContext
     public override NodeReport Describe(PostgresStatus status) => base.Describe(Judge(status)) with
     {
         FoundRunning = FoundRunning == true,
+        IsReleased = IsReleased ? true : null,
         MembersRevision = _membership.Revision,
         RecordsAreOutdated = Records.IsOutdated ? true : null,
         CannotLead = Guard.Obstacle ?? _writes.Fault,
@@ -258,6 +262,10 @@ internal sealed class NodeContext : AgentContext
         set => (_intent, FoundRunning, Cluster, LeaderlessSince, StrandedSince) =
             (Intent.Inherit(value), value.FoundRunning, value.Cluster, value.LeaderlessSince, value.StrandedSince);
     }
+
+    /// <summary>A primary without the lease is about to be stopped, or to acquire it.</summary>
+    private protected override bool IsManaging(PostgresStatus status) => Cluster?.IsForeign(status.SystemIdentifier) == false
+        && (Lease.IsHeld || status is not { Role: NodeRole.Primary, State: NodeState.Running });
 
     /// <summary>Treats a primary whose disk rejects writes as unable to serve clients, even if it responds to queries.</summary>
     private protected override PostgresStatus Complete(PostgresStatus status)
@@ -344,6 +352,10 @@ internal sealed class NodeContext : AgentContext
     /// <summary>A node's latest report; null if it has none, or the report's lease has expired.</summary>
     public async Task<NodeReport?> ReportOfAsync(string name, CancellationToken cancellationToken) =>
         await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken) is { } entry ? NodeReport.FromJson(entry.Value) : null;
+
+    /// <summary>Reads the reports of all nodes. Only a cluster with cascading standbys or clone_from needs them.</summary>
+    public async Task<CascadeRule> ReadCascadeAsync(string leader, CancellationToken cancellationToken) =>
+        new(Config, leader, await Store.GetReportsAsync(cancellationToken));
 
     /// <summary>The replication address of a configured node.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>

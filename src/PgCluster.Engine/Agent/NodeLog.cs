@@ -148,4 +148,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(2108, LogLevel.Warning, "Starting PostgreSQL read-only until etcd is available again")]
     public static partial void ServingReads(ILogger logger);
+
+    [LoggerMessage(2411, LogLevel.Warning, "The base backup from standby {Source} failed; taking it from {Leader}: {Error}")]
+    public static partial void StandbyBackupFailed(ILogger logger, string source, string leader, string error);
 }

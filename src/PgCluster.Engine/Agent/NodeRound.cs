@@ -124,7 +124,7 @@ internal sealed class NodeRound(
             node.Intend(i => i.Stop());
         }
 
-        var isStranded = status.State == NodeState.NotStreaming && job is null;
+        var isStranded = status is { State: NodeState.NotStreaming, IsReplayingDelayed: false } && job is null;
         node.StrandedSince = !isStranded ? 0 : node.StrandedSince == 0 ? node.Time.GetTimestamp() : node.StrandedSince;
         return status;
     }
@@ -140,7 +140,8 @@ internal sealed class NodeRound(
     private async Task<bool> DecideAndActAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         var action = NodeRule.Decide(situation);
-        if (action is not (NodeAction.Wait or NodeAction.LeaveAlone) && situation.Server.Data != DataDirectoryState.Empty
+        if (action is not (NodeAction.Wait or NodeAction.LeaveAlone or NodeAction.Release)
+            && situation.Server.Data != DataDirectoryState.Empty
             && situation.Job?.OnlyStarts() != false)
         {
             // Start the watchdog in advance, so that a failover does not wait for it. It would exit while the data directory is missing.

@@ -24,7 +24,8 @@ internal static class SituationReader
             : leader != expected ? await node.ReportOfAsync(leader, cancellationToken)
             : state[StoreKeys.Nodes + expected] is { } entry ? NodeReport.FromJson(entry.Value)
             : null;
-        var waitsFor = (node.Cluster ?? state.Cluster) is null && state[StoreKeys.LastLeader] is null
+        var waitsFor = state.IsReleased ? "it was released, and only Initialize-PgCluster adopts it again"
+            : (node.Cluster ?? state.Cluster) is null && state[StoreKeys.LastLeader] is null
             ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken))
             : null;
         return new(state, generation, report, waitsFor);

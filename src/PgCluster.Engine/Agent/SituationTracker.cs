@@ -36,7 +36,8 @@ internal sealed class SituationTracker(
         }
 
         var state = State = await node.UpdateSuspensionsAsync(reading.State, cancellationToken);
-        var identity = ClusterIdentity.InForce(node.Cluster, state.Cluster);
+        var identity = state.IsReleased ? null : ClusterIdentity.InForce(node.Cluster, state.Cluster);
+        node.IsReleased &= state.IsReleased;
         if (node.Cluster?.IsForeign(identity?.SystemIdentifier) == true)
         {
             (node.LastLeaderReport, node.HasRewrittenWal) = (null, false);
@@ -45,7 +46,7 @@ internal sealed class SituationTracker(
         (node.Cluster, node.Restore) = (identity, state.Restore);
         await VerifyMembersAsync(cancellationToken);
         node.WaitsFor = reading.WaitsFor;
-        node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended;
+        node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended && !state.IsReleased;
 
         if (reading.LeaderReport is { Postgres: { Role: NodeRole.Primary, State: NodeState.Running } } successor)
         {
@@ -64,7 +65,7 @@ internal sealed class SituationTracker(
         {
             Job = job,
             Cluster = node.Cluster,
-            Restore = node.Restore,
+            Restore = state.IsReleased ? null : node.Restore,
             MayInitialize = node.WaitsFor is null,
             Leader = leader,
             HoldsLease = node.Lease.IsHeld,
@@ -72,7 +73,8 @@ internal sealed class SituationTracker(
             LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
             LeaderStreams = report?.Postgres is { State: NodeState.Running or NodeState.NotStreaming, Restoring: false },
             LeaderSlots = report?.Postgres.Slots ?? [],
-            LastLeader = state.LastLeader,
+            LastLeader = state.IsReleased ? null : state.LastLeader,
+            IsBeingReleased = state is { IsReleased: true, Cluster: not null } && !node.IsReleased,
             OwnPolicy = leader?.Node == node.Self.Name ? state.Synchronous : null,
             PublishedNode = PrimaryAddress.TryParse(state.Published?.Value, out var address)
                 ? node.Config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name
@@ -111,7 +113,8 @@ internal sealed class SituationTracker(
 
         var suspected = node.Silence.UntilSuspected(leader, state.LastLeader, state.Heartbeat);
         var killed = node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat);
-        var mayBeReplaced = node.Config.Failover.Mode == FailoverMode.Automatic && !state.IsSuspended && !failsafe.IsPromised;
+        var mayBeReplaced = node.Config.Failover.Mode == FailoverMode.Automatic && !state.IsSuspended && !state.IsReleased
+            && !failsafe.IsPromised;
         failover.OnOtherLeader(leader, suspected, killed, mayBeReplaced);
         NextSilence = suspected > TimeSpan.Zero ? suspected : killed;
         return killed == TimeSpan.Zero ? null : leader;

@@ -27,4 +27,7 @@ internal sealed record AgentConfig
 
     /// <summary>Addresses and networks that may call at <c>nodes.pgcm</c>; empty for all.</summary>
     public ConfigList<string> PgcmClients { get; init; } = [];
+
+    /// <summary>The program and arguments to run when the local server starts, stops or changes its role; empty for none.</summary>
+    public ConfigList<string> Callback { get; init; } = [];
 }

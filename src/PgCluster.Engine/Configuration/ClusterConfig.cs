@@ -59,6 +59,9 @@ internal sealed record ClusterConfig
     /// <summary>How Pacemaker is asked, where it is the manager.</summary>
     public PacemakerConfig Pacemaker { get; init; } = new();
 
+    /// <summary>Access to the REST API of Patroni.</summary>
+    public PatroniConfig Patroni { get; init; } = new();
+
     /// <summary>True when the agents replace a lost primary automatically.</summary>
     public bool HoldsElections => Manager.Has(ManagerCapability.Elections) && Failover.Mode == FailoverMode.Automatic && Nodes.Count > 1;
 

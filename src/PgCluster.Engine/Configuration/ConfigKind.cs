@@ -89,15 +89,18 @@ sealed class BooleanKind() : ConfigKind<bool>("boolean", "true or false")
     public override string Write(bool value) => value ? "true" : "false";
 }
 
-/// <summary>A TOML array of at least one; in one text the items are separated by commas.</summary>
-sealed class ListKind<T>(ConfigKind<T> item, string unit, string expected) : ConfigKind<ConfigList<T>>(unit, expected)
+/// <summary>A TOML array; in one text the items are separated by commas.</summary>
+sealed class ListKind<T>(ConfigKind<T> item, string unit, string expected, bool mayBeEmpty = false)
+    : ConfigKind<ConfigList<T>>(unit, expected)
     where T : IEquatable<T>
 {
     public override Reading<ConfigList<T>> Read(ConfigValue value, string? directory) =>
         value is ConfigValue.List list ? Combine(list.Items.Select(entry => item.Read(entry, directory))) : Refused;
 
     public override Reading<ConfigList<T>> Parse(string text, string? directory) =>
-        Combine(text.Split(',', StringSplitOptions.TrimEntries).Select(entry => item.Parse(entry, directory)));
+        mayBeEmpty && text.Length == 0
+            ? new([])
+            : Combine(text.Split(',', StringSplitOptions.TrimEntries).Select(entry => item.Parse(entry, directory)));
 
     public override string Write(ConfigList<T> value) => $"[{string.Join(", ", value.Select(item.Write))}]";
 
@@ -105,7 +108,7 @@ sealed class ListKind<T>(ConfigKind<T> item, string unit, string expected) : Con
     {
         var items = readings.ToList();
         return items.Find(reading => reading.Expected is not null) is { Expected: not null } bad ? new([], Expected, bad.Found)
-            : items.Count == 0 || items.Distinct().Count() < items.Count ? Refused
+            : (items.Count == 0 && !mayBeEmpty) || items.Distinct().Count() < items.Count ? Refused
             : new([.. items.Select(reading => reading.Value)]);
     }
 }

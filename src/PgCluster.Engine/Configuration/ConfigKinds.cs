@@ -58,9 +58,22 @@ static class ConfigKinds
         (text, _) => IsXPath(text) ? new(text) : null, text => text);
 
     public static ConfigKind<ConfigList<string>> Endpoints { get; } = new ListKind<string>(
-        new TextKind<string>("URL", "a URL", (text, _) => Endpoint(text), text => text),
+        new TextKind<string>("URL", "a URL", (text, _) => Endpoint(text, "etcd"), text => text),
         "URLs",
         "one or more distinct http or https URLs without a path, such as [\"http://127.0.0.1:2379\"]");
+
+    public static ConfigKind<ConfigList<string>> PatroniUrls { get; } = new ListKind<string>(
+        new TextKind<string>("URL", "a URL", (text, _) => Endpoint(text, "patroni"), text => text),
+        "URLs",
+        "distinct http or https URLs without a path, such as [\"https://db1.example.com\"], or an empty array",
+        mayBeEmpty: true);
+
+    public static ConfigKind<ConfigList<string>> NodeNames { get; } = new NamesKind(
+        "node names", "distinct node names such as [\"pg02\", \"pg03\"], or an empty array",
+        name => Name.Parse(name, null).Expected is null);
+
+    public static ConfigKind<ConfigList<string>> Tags { get; } = new NamesKind(
+        "tags", "distinct tags such as [\"dc=east\"], or an empty array", tag => tag.IndexOf('=', StringComparison.Ordinal) > 0);
 
     public static ConfigKind<ConfigList<string>> CommandLine { get; } = new CommandLineKind();
 
@@ -158,7 +171,7 @@ static class ConfigKinds
         }
     }
 
-    static Reading<string>? Endpoint(string text)
+    static Reading<string>? Endpoint(string text, string section)
     {
         if (!Uri.TryCreate(text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
         {
@@ -168,7 +181,7 @@ static class ConfigKinds
 
         if (url.UserInfo.Length > 0)
         {
-            return new("", "a URL", "a URL that contains credentials (use etcd.user and etcd.password_file)");
+            return new("", "a URL", $"a URL that contains credentials (use {section}.user and {section}.password_file)");
         }
 
         return url.PathAndQuery == "/" && url.Fragment.Length == 0 && HostPort.IsPort(url.Port) && HostPort.IsHost(url.IdnHost)

@@ -17,6 +17,9 @@ internal static class ConfigRules
             .. Operators(tls),
             .. AllOrNone(("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile)),
             .. AllOrNone(("etcd.user", etcd.User), ("etcd.password_file", etcd.PasswordFile)),
+            .. AllOrNone(("patroni.cert_file", config.Patroni.CertFile), ("patroni.key_file", config.Patroni.KeyFile)),
+            .. AllOrNone(("patroni.user", config.Patroni.User), ("patroni.password_file", config.Patroni.PasswordFile)),
+            .. config.Patroni.Check(config),
             .. EtcdPasswordHidden(config),
             .. NodesApart(config),
             .. Unique("poolers", config.Poolers.Select(pooler => pooler.Name)),
@@ -24,6 +27,7 @@ internal static class ConfigRules
             .. config.Notifications.SelectMany((receiver, i) => receiver.Check($"notifications[{i}]")),
             .. PgcmAddresses(config),
             .. KnownNodes(config),
+            .. Cascades(config),
             .. SynchronousStandbys(config),
             .. config.Backup.Check(config.Manager),
         ];
@@ -174,16 +178,16 @@ internal static class ConfigRules
                     + "because the cluster manager sets synchronous_standby_names");
         }
 
-        // The primary is one of them. A commit that only a no_failover node has would be lost with the primary.
-        var others = config.Nodes.Count(node => !node.NoFailover) - 1;
+        // The primary may be one of them.
+        var others = config.Nodes.Count(node => node.MayBeSynchronous) - 1;
         if (synchronous.Mode != SynchronousMode.Performance && config.Nodes.Count > 0 && synchronous.Standbys > others)
         {
             yield return new(
                 ["synchronous.standbys", "synchronous.mode"],
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"synchronous.standbys ({synchronous.Standbys}) exceeds the number of standbys without no_failover "
-                        + $"({Math.Max(others, 0)}), which {mode} does not allow; lower it or add nodes"));
+                    $"synchronous.standbys ({synchronous.Standbys}) exceeds the number of standbys without no_failover, no_sync "
+                    + $"or replicate_from ({Math.Max(others, 0)}), which {mode} does not allow; lower it or add nodes"));
         }
 
         if (synchronous.Mode != SynchronousMode.Performance && synchronous.Standbys >= config.Roles.Voters)
@@ -194,6 +198,30 @@ internal static class ConfigRules
                     CultureInfo.InvariantCulture,
                     $"roles.voters ({config.Roles.Voters}) must be at least {synchronous.Standbys + 1} with {mode}: "
                         + $"the primary plus synchronous.standbys ({synchronous.Standbys})"));
+        }
+    }
+
+    static IEnumerable<ConfigViolation> Cascades(ClusterConfig config)
+    {
+        foreach (var (index, node) in config.Nodes.Index().Where(n => n.Item.Cascades))
+        {
+            var path = $"nodes[{index}].replicate_from";
+            var upstreams = new List<string>(node.ReplicateFrom);
+            for (var i = 0; i < upstreams.Count; i++)
+            {
+                upstreams.AddRange([.. config.Nodes.Where(n => n.Name == upstreams[i]).SelectMany(n => n.ReplicateFrom).Except(upstreams)]);
+            }
+
+            var problem = !config.Manager.Has(ManagerCapability.ReplicationControl) ? "requires cluster.manager = \"native\""
+                : node.ReplicateFrom.FirstOrDefault(name => config.Nodes.All(n => n.Name != name)) is { } unknown
+                    ? $"contains {TomlText.Quote(unknown)}, which is not the name of a node"
+                : upstreams.Contains(node.Name)
+                    ? $"forms a ring that returns to {node.Name}; at least one node must stream from the primary"
+                : null;
+            if (problem is not null)
+            {
+                yield return new([path], $"{path} {problem}");
+            }
         }
     }
 

@@ -3,6 +3,11 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>What is true of a cluster under one manager and not under another. Code asks for one of these, never for the manager.</summary>
 internal enum ManagerCapability
 {
+    /// <summary>
+    /// An agent runs on every node, and the cluster's state is in etcd. Otherwise each process has its own copy of the state.
+    /// </summary>
+    Agents,
+
     /// <summary>The agents hold the leader lease, run elections and record each automatic failover in the history.</summary>
     Elections,
 
@@ -18,8 +23,26 @@ internal enum ManagerCapability
     /// <summary>The manager stops PostgreSQL on a node that is out of service.</summary>
     StopsSuspendedNodes,
 
+    /// <summary>The manager lists another synchronous standby when one is lost.</summary>
+    ReplacesSynchronousStandbys,
+
     /// <summary>Some nodes may still run the agent of pgsql-cluster-manager.</summary>
     PgcmAgents,
+}
+
+/// <summary>A task that an external manager does with its own commands.</summary>
+internal enum ManagerTask
+{
+    Other,
+    Settings,
+    Restart,
+    Repair,
+    Suspend,
+    Resume,
+    ChangeNode,
+    ChangeMembers,
+    Initialize,
+    Schedule,
 }
 
 /// <summary>The capabilities of each value of cluster.manager.</summary>
@@ -27,9 +50,11 @@ internal static class ManagerCapabilities
 {
     public static bool Has(this ClusterManager manager, ManagerCapability capability) => manager switch
     {
-        ClusterManager.Native => capability is ManagerCapability.Elections or ManagerCapability.ServerControl
+        ClusterManager.Native => capability is ManagerCapability.Agents or ManagerCapability.Elections or ManagerCapability.ServerControl
             or ManagerCapability.ReplicationControl or ManagerCapability.Membership,
-        ClusterManager.Pacemaker => capability is ManagerCapability.StopsSuspendedNodes or ManagerCapability.PgcmAgents,
+        ClusterManager.Pacemaker =>
+            capability is ManagerCapability.Agents or ManagerCapability.StopsSuspendedNodes or ManagerCapability.PgcmAgents,
+        ClusterManager.Patroni => capability is ManagerCapability.ReplacesSynchronousStandbys,
         _ => throw new ArgumentOutOfRangeException(nameof(manager), manager, "has no capabilities"),
     };
 
@@ -40,11 +65,27 @@ internal static class ManagerCapabilities
         new(Reason.NotSupportedHere, $"{what} is not supported while {manager} manages the cluster (cluster.manager)")
         {
             Target = target,
-            Remedy = remedy ?? $"use the tools of {manager}, such as pcs or crm",
+            Remedy = remedy ?? manager.HowTo(ManagerTask.Other, target),
         };
 
-    /// <summary>How settings are changed under a manager that controls the servers itself.</summary>
-    public static string SettingsRemedy(this ClusterManager manager) => manager == ClusterManager.Pacemaker
-        ? "edit the files on each node, and run SELECT pg_reload_conf(); to restart, run pcs resource restart or crm resource restart"
-        : "";
+    /// <summary>How an operator does a task under an external manager.</summary>
+    public static string HowTo(this ClusterManager manager, ManagerTask task, string cluster) => (manager, task) switch
+    {
+        (ClusterManager.Patroni, ManagerTask.Settings) => $"run patronictl show-config {cluster}, or patronictl edit-config {cluster}",
+        (ClusterManager.Patroni, ManagerTask.Restart) => $"run patronictl restart {cluster}",
+        (ClusterManager.Patroni, ManagerTask.Repair) => $"run patronictl reinit {cluster} MEMBER",
+        (ClusterManager.Patroni, ManagerTask.Suspend) => $"run patronictl pause --wait {cluster}, and later patronictl resume {cluster}",
+        (ClusterManager.Patroni, ManagerTask.Resume) => $"run patronictl resume --wait {cluster}",
+        (ClusterManager.Patroni, ManagerTask.ChangeNode) =>
+            $"change the tags in the member's Patroni configuration, then run patronictl reload {cluster} MEMBER",
+        (ClusterManager.Patroni, ManagerTask.ChangeMembers) => $"start or stop Patroni on that host, then check patronictl list {cluster}",
+        (ClusterManager.Patroni, ManagerTask.Initialize) =>
+            "use a configuration with cluster.manager = \"native\", and run Initialize-PgCluster -FromPatroni",
+        (ClusterManager.Patroni, ManagerTask.Schedule) =>
+            $"use --scheduled with patronictl switchover or patronictl restart, and patronictl flush {cluster} to cancel",
+        (ClusterManager.Patroni, _) => "use patronictl, or adopt the cluster with Initialize-PgCluster -FromPatroni",
+        (_, ManagerTask.Settings) =>
+            "edit the files on each node, and run SELECT pg_reload_conf(); to restart, run pcs resource restart or crm resource restart",
+        _ => $"use the tools of {manager}, such as pcs or crm",
+    };
 }

@@ -49,4 +49,28 @@ internal sealed record NodeConfig
 
     /// <summary>True when this node must never be promoted.</summary>
     public bool NoFailover { get; init; }
+
+    /// <summary>True when this node must never be a synchronous standby.</summary>
+    public bool NoSync { get; init; }
+
+    /// <summary>The priority as a synchronous standby; a higher one is preferred.</summary>
+    public int SyncPriority { get; init; }
+
+    /// <summary>The nodes to stream from instead of the leader, in order of preference.</summary>
+    public ConfigList<string> ReplicateFrom { get; init; } = [];
+
+    /// <summary>True when other nodes take their base backups from this standby.</summary>
+    public bool CloneFrom { get; init; }
+
+    /// <summary>True when this standby serves no load-balanced reads.</summary>
+    public bool NoLoadBalance { get; init; }
+
+    /// <summary>Labels in the form name=value.</summary>
+    public ConfigList<string> Tags { get; init; } = [];
+
+    /// <summary>True for a cascading standby.</summary>
+    public bool Cascades => ReplicateFrom.Count > 0;
+
+    /// <summary>False with no_failover too: a commit that only this node has could not be saved by promoting it.</summary>
+    public bool MayBeSynchronous => !NoFailover && !NoSync && !Cascades;
 }

@@ -22,6 +22,9 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     /// </summary>
     public bool SkipsNothing { get; init; }
 
+    /// <summary>False where no health observers vote, so that their absence is not an event.</summary>
+    public bool HasObservers { get; init; } = true;
+
     /// <summary>Adds an event for each crash of a server; null for none.</summary>
     public CrashTranslator? Crashes { get; init; }
 
@@ -100,7 +103,7 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
                     }
                 }
 
-                if (!stale && IsHeard)
+                if (!stale && HasObservers && IsHeard)
                 {
                     foreach (var one in _translator.Look(
                         HealthConsensus.Judge(_votes.Views(), _translator.Nodes.Select(n => n.Name), config.Health), time.GetUtcNow()))

@@ -38,7 +38,7 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
     {
         try
         {
-            return (await peers.Node(node.Name).GetStatusAsync(cancellationToken).WaitAsync(cancellationToken), "", false);
+            return (await peers.Server(node.Name).GetStatusAsync(cancellationToken).WaitAsync(cancellationToken), "", false);
         }
         catch (PgClusterException e)
         {

@@ -42,7 +42,8 @@ internal static class ReadRouter
         }
 
         if (primary is not null && Against(primary).Count == 0
-            && !standbys.Any(s => Against(s.Candidate).Count == 0 && HasLagData(s.Candidate.Node, request)))
+            && !standbys.Any(s => !s.Candidate.Node.NoLoadBalance && Against(s.Candidate).Count == 0
+                && HasLagData(s.Candidate.Node, request)))
         {
             return Chosen(primary, "the primary was chosen, because no healthy standby reports its lag", Considered(standbys));
         }
@@ -129,6 +130,11 @@ internal static class ReadRouter
 
     private static List<string> AgainstStandby(ReadCandidate node, ReadRequest request, List<string> against)
     {
+        if (node.Node.NoLoadBalance)
+        {
+            against.Add("is marked no_load_balance");
+        }
+
         if (request.MaxLagBytes is { } bytes && (node.Node.LagBytes ?? long.MaxValue) > bytes)
         {
             against.Add(node.Node.LagBytes is { } lag

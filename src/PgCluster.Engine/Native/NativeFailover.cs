@@ -26,6 +26,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         string[] standbys =
             [
                 .. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby))
+                .Where(n => Plan.Forced || !StreamsIndirectly(view, n))
                     .Select(n => n.Name)
             ];
 
@@ -106,7 +107,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     /// <summary>
     /// The standbys that can be repointed to the target before the primary stops. That is safe only if the target alone satisfies the
-    /// synchronous policy, so that no commit blocks. Nodes that are out of service are skipped.
+    /// synchronous policy, so that no commit blocks. Nodes that are out of service are skipped, and so are delayed standbys,
+    /// which would not reconnect.
     /// </summary>
     private static string[] Cascading(ClusterView view, string target, bool forced)
     {
@@ -120,10 +122,15 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             ? [
                 .. view.Nodes.Where(
                     n => n.Name != target && n.Node is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null })
+                    .Where(n => !StreamsIndirectly(view, n) && n.Postgres?.ApplyDelayMs is not > 0)
                     .Select(n => n.Name)
             ]
             : [];
     }
+
+    /// <summary>A cascading standby gets the new timeline through its upstream, so it is not repointed.</summary>
+    private static bool StreamsIndirectly(ClusterView view, NodeObservation node) =>
+        node.Node is { ReplicateFrom.Count: > 0, Upstream: { } upstream } && upstream != view.Primary?.Name;
 
     private static bool IsSatisfiedBy(SynchronousPolicyRecord policy, string standby) =>
         policy.Count == 0 || (policy.Count == 1 && (policy.Standbys.Contains(standby) || policy.Standbys.Contains("*")));

@@ -73,7 +73,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
 
     /// <param name="work">How long the agent may need in addition to failover.health_check_timeout.</param>
     private async Task<(T? Answer, string? Error)> AskAsync<T>(
-        NodeObservation node, Func<INodeAgent, CancellationToken, Task<T>> ask, TimeSpan work, CancellationToken cancellationToken)
+        NodeObservation node, Func<ICommonNodeAgent, CancellationToken, Task<T>> ask, TimeSpan work, CancellationToken cancellationToken)
         where T : class
     {
         var timeout = config.Failover.HealthCheckTimeout + work;
@@ -82,7 +82,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         {
             return node.IsPgcm
                 ? (null, "the node runs the pgsql-cluster-manager agent")
-                : (await ask(peers.Node(node.Name), limit.Token), null);
+                : (await ask(peers.Server(node.Name), limit.Token), null);
         }
         catch (PgClusterException e)
         {

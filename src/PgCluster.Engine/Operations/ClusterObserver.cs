@@ -59,8 +59,16 @@ internal sealed class ClusterObserver(ClusterScope cluster)
 
         var reports = proxies.Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>()
             .ToDictionary(p => p.Pooler, StringComparer.Ordinal);
-        return await Task.WhenAll(known.Values.OrderBy(p => p.Info.Name, StringComparer.Ordinal).Select(async p => new PoolerObservation(
-            await AskAsync(p.Info, cancellationToken), reports.GetValueOrDefault(p.Info.Name), p.Configured)));
+        return await Task.WhenAll(known.Values.OrderBy(p => p.Info.Name, StringComparer.Ordinal).Select(async p =>
+        {
+            var pooler = await AskAsync(p.Info, cancellationToken);
+
+            // Without agents, the controller that has answered is the proxy.
+            var proxy = cluster.Manager.Has(ManagerCapability.Agents) || pooler.State == PoolerState.Unreachable
+                ? reports.GetValueOrDefault(pooler.Name)
+                : new ProxyReport(pooler.Name, 0, pooler.PointsTo, pooler.RepointError, "");
+            return new PoolerObservation(pooler, proxy, p.Configured);
+        }));
     }
 
     /// <summary>Observes etcd, the nodes and the poolers.</summary>
@@ -176,6 +184,12 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                     FailureDomain = a.Node.FailureDomain,
                     Weight = a.Node.Weight,
                     NoFailover = a.Node.NoFailover,
+                    NoSync = a.Node.NoSync,
+                    SyncPriority = a.Node.SyncPriority,
+                    ReplicateFrom = a.Node.ReplicateFrom,
+                    CloneFrom = a.Node.CloneFrom,
+                    NoLoadBalance = a.Node.NoLoadBalance,
+                    Tags = a.Node.Tags,
                     Suspended = suspended.GetValueOrDefault(a.Node.Name)?.ToString(),
                     PendingSettings = [.. (server?.PendingSettings ?? []).Select(RestartRule.Describe)],
                     ServerVersion = server?.ServerVersion,
@@ -234,7 +248,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     {
         try
         {
-            return (node, await WithinAsync(_peers.Node(node.Name).GetStatusAsync, cancellationToken), "", false);
+            return (node, await WithinAsync(_peers.Server(node.Name).GetStatusAsync, cancellationToken), "", false);
         }
         catch (PgClusterException e)
         {

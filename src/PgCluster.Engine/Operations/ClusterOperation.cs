@@ -87,7 +87,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         for (var left = MostCheckpoints; left > 0; left--)
         {
             var began = Time.GetTimestamp();
-            await Peers.Node(primary).CheckpointAsync(Token, cancellationToken);
+            await Peers.Server(primary).CheckpointAsync(Token, cancellationToken);
             if (Time.GetElapsedTime(began) < QuickCheckpoint)
             {
                 return;
@@ -145,7 +145,38 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         OperationHistory.TryAddAsync(Store, report with { Certificate = cluster.Caller }, Options.UndoTimeout, Time);
 
     protected async Task<PostgresStatus> ServerOfAsync(string node, CancellationToken cancellationToken) =>
-        (await Peers.Node(node).GetStatusAsync(cancellationToken)).Postgres;
+        (await Peers.Server(node).GetStatusAsync(cancellationToken)).Postgres;
+
+    /// <summary>
+    /// The standbys that do not replicate from the primary. A cascading standby may stream through another one, and a delayed one may
+    /// still be replaying what it has.
+    /// </summary>
+    protected async Task<string[]> NotStreamingAsync(
+        IEnumerable<string> standbys, PostgresStatus primary, CancellationToken cancellationToken)
+    {
+        var missing = new List<string>();
+        foreach (var name in standbys.Where(name => !primary.Standbys.Any(s => s.Name == name && s.State == "streaming")))
+        {
+            var server = NodeReport.FromJson((await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken))?.Value ?? "")?.Postgres;
+            var isIndirect = Config.Nodes.Any(n => n.Name == name && n.Cascades);
+            try
+            {
+                server = isIndirect || server?.ApplyDelayMs > 0 ? await ServerOfAsync(name, cancellationToken) : null;
+            }
+            catch (PgClusterException)
+            {
+                server = null;
+            }
+
+            if (server?.IsReplayingDelayed != true
+                && !(isIndirect && server is { Role: NodeRole.Standby, State: NodeState.Running } && server.Timeline == primary.Timeline))
+            {
+                missing.Add(name);
+            }
+        }
+
+        return [.. missing];
+    }
 
     protected UpstreamAddress AddressOf(string name)
     {

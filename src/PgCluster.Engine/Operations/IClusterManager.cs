@@ -1,10 +1,11 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// The component that decides which server is the primary: PgCluster's own agents or Pacemaker. Methods that take a view are pure.
+/// The component that decides which server is the primary: PgCluster's own agents, Pacemaker or Patroni. Methods that take a view are pure.
 /// A difference between managers that needs no code of its own is a <see cref="ManagerCapability"/>.
 /// </summary>
 internal interface IClusterManager
@@ -46,6 +47,29 @@ internal interface IClusterManager
 
     /// <summary>The last step of taking a node out of service; null when the manager needs none.</summary>
     ManagerStep? SuspendNodeStep(ClusterScope cluster, string node);
+}
+
+/// <summary>
+/// A manager without <see cref="ManagerCapability.Agents"/>. It copies the cluster's state into the store of this process.
+/// </summary>
+internal interface IAgentlessManager : IClusterManager, IAsyncDisposable
+{
+    /// <summary>Takes the place of a node's agent.</summary>
+    ICommonNodeAgent ServerOf(string node);
+
+    /// <summary>Copies the members and the primary once.</summary>
+    /// <exception cref="PgClusterException">The manager does not respond.</exception>
+    Task RefreshAsync(IClusterStore store, CancellationToken cancellationToken);
+
+    /// <summary>Keeps the members and the primary current until cancelled.</summary>
+    /// <param name="warn">Called once each time that the manager stops responding.</param>
+    Task TrackAsync(IClusterStore store, Action<string> warn, CancellationToken cancellationToken);
+
+    /// <summary>The promotions that the manager has recorded.</summary>
+    Task<IReadOnlyList<OperationReport>> ReadHistoryAsync(CancellationToken cancellationToken);
+
+    /// <summary>Replaces a remedy that refers to the agents with the manager's own.</summary>
+    PreflightCheck Advise(PreflightCheck check);
 }
 
 /// <summary>A step that a manager adds to an operation.</summary>

@@ -161,7 +161,10 @@ internal sealed class PoolerFollower(
             while (true)
             {
                 databases = await console.ShowDatabasesAsync(limit.Token);
-                var strays = target.DescribeMismatches(databases);
+                var strays = target.DescribeMismatches(databases) is { Length: > 0 } own
+                    ? own
+                    : new PoolerTarget(target.Reader ?? target.Address)
+                        .DescribeMismatches(await console.ShowReadDatabasesAsync(limit.Token));
                 if (strays.Length == 0)
                 {
                     break;
@@ -169,7 +172,7 @@ internal sealed class PoolerFollower(
 
                 doing =
                     $"waiting for PgBouncer to show the new address after RELOAD (unchanged: {strays}); check the PgBouncer log for "
-                    + "configuration errors, and move any database that must point to another server to a separate PgBouncer";
+                    + "configuration errors, and that the template has every database entry";
                 await Task.Delay(options.ConfirmInterval, timeProvider, limit.Token);
             }
 

@@ -74,6 +74,10 @@ internal sealed class PoolerProbe(
             Obstacle = ObstacleOf(sight),
             PointsTo = Join(served.Select(Target)),
             Databases = [.. served.Select(database => database.Name)],
+            ReadsFrom = Join(sight.Readers.Select(Target)),
+            ReadDatabases = served
+                .Join(sight.Readers.DistinctBy(r => r.Database), d => d.Database, r => r.Database, (d, r) => (d.Name, Reader: r.Name))
+                .ToDictionary(pair => pair.Name, pair => pair.Reader),
             PoolMode = Join(
                 (served.Count == 0 ? [counts.DefaultPoolMode] : served.Select(database => database.PoolMode ?? counts.DefaultPoolMode))
                     .Concat(counts.PoolModes)),

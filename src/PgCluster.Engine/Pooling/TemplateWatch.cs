@@ -10,12 +10,12 @@ namespace PgCluster.Engine.Pooling;
 /// </summary>
 /// <param name="console">Its console.</param>
 /// <param name="config">Its template.</param>
-/// <param name="primaries">The addresses of all possible primaries.</param>
+/// <param name="primaries">Returns the addresses of all possible primaries.</param>
 /// <param name="timeout">How long the console may take.</param>
 /// <param name="logger">Receives each new error.</param>
 internal sealed class TemplateWatch(
-    string pooler, IPoolerConsole console, IPoolerConfig config, IReadOnlyCollection<PrimaryAddress> primaries, TimeSpan timeout,
-    TimeProvider timeProvider, ILogger<TemplateWatch> logger)
+    string pooler, IPoolerConsole console, IPoolerConfig config, Func<IReadOnlyCollection<PrimaryAddress>> primaries,
+    TimeSpan timeout, TimeProvider timeProvider, ILogger<TemplateWatch> logger)
 {
     // The settings that PgBouncer supports change only with its version, so they are queried less often.
     private const int RoundsPerQuery = 10;
@@ -32,16 +32,17 @@ internal sealed class TemplateWatch(
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         PoolerSetup? running = null;
+        var known = primaries();
         for (var round = 0L; !cancellationToken.IsCancellationRequested; round++)
         {
             try
             {
                 if (running is null || Mistake is not null || round % RoundsPerQuery == 0)
                 {
-                    running = await AskAsync(cancellationToken);
+                    (running, known) = (await AskAsync(cancellationToken), primaries());
                 }
 
-                Note(await config.MistakeAsync(primaries, running, cancellationToken));
+                Note(await config.MistakeAsync(known, running, cancellationToken));
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {

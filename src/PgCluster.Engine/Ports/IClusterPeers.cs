@@ -36,3 +36,18 @@ internal interface IClusterPeers
     /// </summary>
     Task<bool> HostAnswersAsync(string node, CancellationToken cancellationToken);
 }
+
+/// <summary>Peers whose nodes may have no agents.</summary>
+internal interface IAgentSubstitutes
+{
+    /// <summary>Returns what takes the place of a node's agent; null where the nodes have agents.</summary>
+    Func<string, ICommonNodeAgent>? Substitute { get; }
+}
+
+internal static class ClusterPeers
+{
+    /// <summary>What a node can do under every manager: its agent, or a direct connection where the nodes have no agents.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
+    public static ICommonNodeAgent Server(this IClusterPeers peers, string name) =>
+        (peers as IAgentSubstitutes)?.Substitute?.Invoke(name) ?? peers.Node(name);
+}

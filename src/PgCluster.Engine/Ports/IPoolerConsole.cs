@@ -33,8 +33,14 @@ internal interface IPoolerConsole : IAsyncDisposable
     /// </summary>
     Task<string?> ReloadAsync(CancellationToken cancellationToken);
 
-    /// <summary>SHOW DATABASES, by column name.</summary>
+    /// <summary>
+    /// SHOW DATABASES, without the entries that follow a standby or point to a fixed server. No other method affects those.
+    /// </summary>
     Task<IReadOnlyList<PoolerDatabase>> ShowDatabasesAsync(CancellationToken cancellationToken);
+
+    /// <summary>The entries of SHOW DATABASES that follow a standby.</summary>
+    Task<IReadOnlyList<PoolerDatabase>> ShowReadDatabasesAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<PoolerDatabase>>([]);
 
     /// <summary>SHOW CONFIG and the version.</summary>
     Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken);

@@ -3,7 +3,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Ports;
 
-/// <summary>Creates the first server of a cluster, or surveys an existing one.</summary>
+/// <summary>Creates the first server of a cluster, surveys an existing one, or releases it.</summary>
 internal interface IServerSetup
 {
     /// <summary>
@@ -25,4 +25,10 @@ internal interface IServerSetup
     /// <summary>Collects the facts that an adoption needs about this server and its connections to <paramref name="others"/>.</summary>
     /// <param name="others">The servers of the other nodes.</param>
     Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Moves the settings that the agent has written to the end of postgresql.conf, where they do not overrule another manager, and
+    /// reloads. Those that name the agents' slots are removed. It does nothing the second time.
+    /// </summary>
+    Task ReleaseAsync(CancellationToken cancellationToken);
 }

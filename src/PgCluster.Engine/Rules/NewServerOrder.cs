@@ -58,7 +58,7 @@ internal sealed record NewServerOrder(
     /// </summary>
     private static string[] QuorumCommit(ClusterConfig config) =>
         config.Synchronous.Mode == SynchronousMode.Manual
-            && config.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray() is { Length: > 1 } names
+            && config.Nodes.Where(n => n.MayBeSynchronous).Select(n => n.Name).ToArray() is { Length: > 1 } names
             ? [$"synchronous_standby_names = '{new SynchronousList(SynchronousMethod.Any, 1, names).Text}'"]
             : [];
 }

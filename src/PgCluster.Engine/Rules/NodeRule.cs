@@ -77,6 +77,9 @@ internal enum NodeAction
 
     /// <summary>Replace the data directory with the restored copy.</summary>
     InstallRestore,
+
+    /// <summary>Give up the leader lease and remove the agent's slots and settings, because the cluster is being released.</summary>
+    Release,
 }
 
 /// <summary>An agent's immediate reaction when the leader key names a new leader.</summary>
@@ -110,6 +113,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
 
     /// <summary>True when <see cref="FirstStartRule"/> lets the agents initialize the cluster automatically.</summary>
     public bool MayInitialize { get; init; }
+
+    /// <summary>True from the release of the cluster until this agent has finished its part.</summary>
+    public bool IsBeingReleased { get; init; }
 
     /// <summary>The leader according to etcd; null when there is none.</summary>
     public LeaderRecord? Leader { get; init; }
@@ -274,7 +280,8 @@ internal static class NodeRule
             || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
 
     private static NodeAction WithoutJob(NodeSituation s) =>
-        RestoreRule.Decide(s) is { } afterRestore ? afterRestore
+        s.IsBeingReleased ? NodeAction.Release
+        : RestoreRule.Decide(s) is { } afterRestore ? afterRestore
         : s.IsForeign ? NodeAction.LeaveAlone
         : !s.IsInitialized && !s.MayInitialize ? NodeAction.Wait
         : s.Server.Restoring ? BeingRestored(s)

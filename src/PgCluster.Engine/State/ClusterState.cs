@@ -47,6 +47,9 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     /// <summary>Who holds the cluster's lock.</summary>
     public StoreLockState? Lock => snapshot.Lock;
 
+    /// <summary>True while the agents must not manage their servers.</summary>
+    public bool IsReleased => this[StoreKeys.Released] is not null;
+
     /// <summary>True while automatic failover is suspended.</summary>
     public bool IsSuspended => this[StoreKeys.Suspended] is not null;
 
@@ -70,6 +73,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
             StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease, StoreKeys.Restore,
+            StoreKeys.Released,
             .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));

@@ -35,6 +35,8 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(State.RejoinSituation))]
 [JsonSerializable(typeof(State.ClusterIdentity))]
 [JsonSerializable(typeof(State.MemberRecord))]
+[JsonSerializable(typeof(InheritedOptions))]
+[JsonSerializable(typeof(ScheduledOperation))]
 [JsonSerializable(typeof(State.NodeSurvey))]
 [JsonSerializable(typeof(State.LockHolder))]
 [JsonSerializable(typeof(State.LockRecord))]

@@ -63,6 +63,17 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>Prefix of what the cluster has agreed on about its nodes.</summary>
     public const string Members = "/members/";
 
+    /// <summary>See <see cref="InheritedOptions"/>. It is read together with the members, whose names cannot begin with a dot.</summary>
+    public const string Inherited = Members + ".inherited";
+
+    /// <summary>
+    /// Exists from a release of the cluster to its next initialization. The agents do not manage their servers meanwhile.
+    /// </summary>
+    public const string Released = "/released";
+
+    /// <summary>Prefix of the scheduled operations, by id.</summary>
+    public const string Scheduled = "/scheduled/";
+
     /// <summary>The desired PostgreSQL settings and pg_hba.conf rules; absent until they are first changed.</summary>
     public const string Settings = "/settings";
 

@@ -68,7 +68,7 @@ public sealed class DriverTests
 
         async Task<DriverWriters> StartAsync(ClientDriver driver)
         {
-            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, Token);
+            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, Token);
             Assert.Matches("verify-full|VerifyFull", text);
             return new DriverWriters(driver, text, password);
         }

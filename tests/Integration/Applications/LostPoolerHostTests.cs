@@ -57,7 +57,7 @@ public sealed class LostPoolerHostTests
         }
 
         async Task<DriverWriters> StartAsync(ClientDriver driver) =>
-            new(driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, Token)).Text, null);
+            new(driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, Token)).Text, null);
     }
 
     private static async Task<(string Address, long At)> UntilPromotedAsync(string[] standbys)

@@ -34,7 +34,7 @@ public sealed partial class ClusterManagerTests
     [Fact]
     public void No_other_code_names_a_manager() => Assert.Empty(
         from file in SourceTree.Files("src", "*.cs")
-        where !file.Contains("/Pacemaker/", StringComparison.Ordinal) && !file.Contains("/Native/", StringComparison.Ordinal)
+        where !file.Split('/').Intersect(Enum.GetNames<ClusterManager>()).Any()
         where !Exceptions.Any(path => file.StartsWith("src/" + path, StringComparison.Ordinal))
         from line in File.ReadLines(SourceTree.PathOf(file))
         where NamesManager(line)
@@ -65,7 +65,7 @@ public sealed partial class ClusterManagerTests
     static bool NamesManager(string line) =>
         !line.TrimStart().StartsWith("//", StringComparison.Ordinal) && Name().IsMatch(ReleasedName().Replace(line, ""));
 
-    [GeneratedRegex(@"(?i:pacemaker)|ClusterManager\.Native|(is|as|not) NativeManager|= ""native""")]
+    [GeneratedRegex(@"(?i:pacemaker)|Engine\.Patroni|ClusterManager\.(Native|Patroni)|(is|as|not) (Native|Patroni)Manager|= ""native""")]
     private static partial Regex Name();
 
     // Names that scripts and peers use, and the process that adoption looks for.

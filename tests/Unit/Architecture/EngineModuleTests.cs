@@ -11,7 +11,7 @@ public sealed partial class EngineModuleTests
     static readonly string[][] Order =
     [
         ["Configuration"], ["State"], ["Rules"], ["Ports"], ["Pooling"], ["Health"], ["Agent"], ["Events"], ["Operations"],
-        ["Native", "Pacemaker"],
+        ["Native", "Pacemaker", "Patroni"],
     ];
 
     static readonly HashSet<string> Types = [.. typeof(Engine.Configuration.ClusterConfig).Assembly.GetTypes()

@@ -16,7 +16,7 @@ public sealed partial class CommandTreeTests
         "nodes list", "nodes wait", "poolers list", "poolers connection-string", "daemons list", "daemons test", "top", "watch", "check",
         "health", "quorum", "durability", "election", "history", "logs", "roles plan", "switchover status", "switchover compare",
         "switchover log", "config show", "playground list", "completion", "attach", "settings get", "settings export",
-        "settings compare", "access list", "backups list", "backups ranges", "backups test", "lost-writes",
+        "settings compare", "access list", "backups list", "backups ranges", "backups test", "lost-writes", "schedule list",
     ];
 
     [Fact]

@@ -144,9 +144,10 @@ public sealed class ConfigBinderTests
     }
 
     [Theory]
-    [InlineData("manager = 'patroni'", "cluster.manager is \"patroni\"; expected \"native\" or \"pacemaker\"")]
-    [InlineData("manager = 'Native'", "cluster.manager is \"Native\"; expected \"native\" or \"pacemaker\"")]
-    [InlineData("manager = '1'", "cluster.manager is \"1\"; expected \"native\" or \"pacemaker\"")]
+    [InlineData("manager = 'patroni'", "cluster.manager is \"patroni\", but patroni.urls is empty; list at least one member")]
+    [InlineData("manager = 'repmgr'", "cluster.manager is \"repmgr\"; expected \"native\" or \"pacemaker\" or \"patroni\"")]
+    [InlineData("manager = 'Native'", "cluster.manager is \"Native\"; expected \"native\" or \"pacemaker\" or \"patroni\"")]
+    [InlineData("manager = '1'", "cluster.manager is \"1\"; expected \"native\" or \"pacemaker\" or \"patroni\"")]
     [InlineData("managre = 'native'", "unknown key \"managre\" in [cluster]; did you mean manager?")]
     public void The_cluster_table_is_checked(string line, string message) =>
         Assert.Equal(
@@ -247,7 +248,8 @@ public sealed class ConfigBinderTests
     [InlineData(
         "zzz = 1",
         "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [etcd], [tls], [postgres], [agent], [proxy], [leader], [rejoin], "
-            + "[backup], [failover], [health], [synchronous], [roles], [pacemaker], [[nodes]], [[poolers]], [[notifications]]")]
+            + "[backup], [failover], [health], [synchronous], [roles], [pacemaker], [patroni], [[nodes]], [[poolers]], "
+            + "[[notifications]]")]
     public void Tables_have_the_right_form(string line, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{line}"));
 
@@ -301,8 +303,8 @@ public sealed class ConfigBinderTests
     [InlineData("manual", 2, null)]
     [InlineData(
         "availability", 2,
-        "synchronous.standbys (2) exceeds the number of standbys without no_failover (1), which synchronous.mode (\"availability\")")]
-    [InlineData("protection", 2, "without no_failover (1), which synchronous.mode (\"protection\")")]
+        "synchronous.standbys (2) exceeds the number of standbys without no_failover, no_sync or replicate_from (1), which")]
+    [InlineData("protection", 2, "or replicate_from (1), which synchronous.mode (\"protection\")")]
     public void Commits_wait_for_no_more_standbys_than_there_can_be(string mode, int standbys, string? problem)
     {
         var text = ConfigTexts.ThreeNodes + $"[synchronous]\nmode = '{mode}'\nstandbys = {standbys}";

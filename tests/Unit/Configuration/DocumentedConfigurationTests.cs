@@ -28,9 +28,10 @@ public sealed partial class DocumentedConfigurationTests
     [MemberData(nameof(Blocks))]
     public void Every_block_is_read_by_itself_or_beside_a_clusters_nodes(string where, string toml)
     {
-        var config = ConfigTexts.Load(toml.Contains("[[nodes]]", StringComparison.Ordinal) ? toml : ConfigTexts.ThreeNodes + toml).Config;
+        var isWhole = toml.Contains("[[nodes]]", StringComparison.Ordinal) || toml.Contains("[patroni]", StringComparison.Ordinal);
+        var config = ConfigTexts.Load(isWhole ? toml : ConfigTexts.ThreeNodes + toml).Config;
 
-        Assert.True(config.Nodes.Count > 0, where);
+        Assert.True(config.Nodes.Count + config.Patroni.Urls.Count > 0, where);
     }
 
     [Fact]

@@ -46,6 +46,7 @@ public sealed class EveryOptionIsReadTests
         ["agent.drain_timeout"] = ("\"45s\"", ""),
         ["agent.pgcm_clients"] = ("[\"10.0.0.5\", \"fd00::/8\"]", ""),
         ["agent.key_retry_interval"] = ("\"2s\"", ""),
+        ["agent.callback"] = ("[\"/bin/true\", \"-x\"]", ""),
         ["proxy.poll_interval"] = ("\"2m\"", ""),
         ["proxy.get_timeout"] = ("\"6s\"", ""),
         ["proxy.retry_interval"] = ("\"6s\"", ""),
@@ -102,6 +103,13 @@ public sealed class EveryOptionIsReadTests
         ["pacemaker.primary_xpath"] = ("\"//node\"", ""),
         ["pacemaker.synchronous_xpath"] = ("\"/cib//node\"", ""),
         ["pacemaker.clear_lock_file"] = ("false", ""),
+        ["patroni.urls"] = ("[\"https://db1:8008\", \"https://db2:8008\"]", ""),
+        ["patroni.user"] = ("\"operator\"", "password_file = \"/p\""),
+        ["patroni.password_file"] = ("\"/secret\"", "user = \"operator\""),
+        ["patroni.ca_file"] = ("\"/ca.pem\"", ""),
+        ["patroni.cert_file"] = ("\"/cert.pem\"", "key_file = \"/k\""),
+        ["patroni.key_file"] = ("\"/key.pem\"", "cert_file = \"/c\""),
+        ["patroni.timeout"] = ("\"6s\"", ""),
         ["nodes.name"] = ("\"pg09\"", ""),
         ["nodes.host"] = ("\"pg09.example.com\"", ""),
         ["nodes.port"] = ("5433", ""),
@@ -114,6 +122,12 @@ public sealed class EveryOptionIsReadTests
         ["nodes.failure_domain"] = ("\"rack 1\"", ""),
         ["nodes.weight"] = ("-5", ""),
         ["nodes.no_failover"] = ("true", ""),
+        ["nodes.no_sync"] = ("true", ""),
+        ["nodes.sync_priority"] = ("2", ""),
+        ["nodes.replicate_from"] = ("[\"m\"]", "[[nodes]]\nname = 'm'\nhost = 'm'\nagent = 'm:1'\nhttp = 'm:2'"),
+        ["nodes.clone_from"] = ("true", ""),
+        ["nodes.no_load_balance"] = ("true", ""),
+        ["nodes.tags"] = ("[\"dc=east\"]", ""),
         ["notifications.name"] = ("\"chat\"", ""),
         ["notifications.type"] = ("\"slack\"", ""),
         ["notifications.events"] = ("[\"PoolerPaused\"]", ""),
@@ -217,7 +231,7 @@ public sealed class EveryOptionIsReadTests
         // The variable says what the file without the sample says, so that only the flag can make the difference.
         var lower = Leaves(standard)[PropertyPath(path)];
         var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients"
-            or "rejoin.external_slots" or "postgres.allow_from"
+            or "rejoin.external_slots" or "postgres.allow_from" or "agent.callback" or "patroni.urls"
             || lower is "" or null
             ? []
             : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
@@ -263,7 +277,7 @@ public sealed class EveryOptionIsReadTests
         var (value, also) = Samples[option.Path];
         var required = RequiredKeys.GetValueOrDefault(option.Section, []);
         // The other options of an all-or-nothing group need a value of this one also without the sample.
-        var group = option.Path is "etcd.user" or "etcd.password_file" or "etcd.cert_file" or "etcd.key_file"
+        var group = option is { Section: "etcd" or "patroni", Name: "user" or "password_file" or "cert_file" or "key_file" }
             || (option.Section == "tls" && option.Name is not ("operators" or "data_loss_operators"));
         var standard = group ? "\"/other\"" : required.FirstOrDefault(key => key.Key == option.Name).Value;
         var own = withSample ? value : standard;
@@ -325,7 +339,7 @@ public sealed class EveryOptionIsReadTests
     {
         var leaves = new Dictionary<string, object?>();
         foreach (var property in record.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance)
-            .Where(property => property.CanWrite))
+            .Where(property => property.CanWrite && !property.PropertyType.IsSubclassOf(typeof(Delegate))))
         {
             var value = property.GetValue(record);
             IEnumerable<KeyValuePair<string, object?>> below = value switch

@@ -15,7 +15,7 @@ static partial class Product
 {
     static readonly Dictionary<string, string> MetricEndpoints = new(StringComparer.Ordinal)
     {
-        ["agent"] = "NodeEndpoints",
+        ["agent"] = "MetricsEndpoint",
         ["proxy"] = "ProxyEndpoints",
         ["observer"] = "ObserverEndpoints",
     };

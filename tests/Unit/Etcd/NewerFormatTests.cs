@@ -51,7 +51,10 @@ public sealed class NewerFormatTests
             .SelectMany(p => p.PropertyType.GenericTypeArguments).Where(t => t.IsEnum && !new UnknownValues().CanConvert(t));
 
         Assert.Equal(
-            ["BlockerPolicy", "CrashPolicy", "DaemonOrderKind", "DecisionState", "FailoverMode", "RedirectState"],
+            [
+                "BlockerPolicy", "CrashPolicy", "DaemonOrderKind", "DecisionState", "FailoverMode", "RedirectState", "SynchronousMethod",
+                "SynchronousMode",
+            ],
             strict.Select(t => t.Name).Order(StringComparer.Ordinal));
     }
 

@@ -152,7 +152,7 @@ public sealed class InitializePlanTests
         var check = plan.Checks.Single(c => c.Name == "NoCascade");
         Assert.Equal(CheckStatus.Warning, check.Status);
         Assert.Equal(
-            "pg03 streams from 10.0.0.2:5432, not from the primary; after adoption, every node streams directly from pg01", check.Evidence);
+            "pg03 streams from 10.0.0.2:5432, not from the primary; after adoption, these nodes stream directly from pg01", check.Evidence);
         Assert.Equal("pg03", plan.Steps.Single(s => s.Name == "names").Node);
     }
 

@@ -7,7 +7,8 @@ namespace PgCluster.Tests.Unit.Model;
 public sealed class IndexableTests
 {
     // What is asked, and never written.
-    private static readonly Type[] Requests = [typeof(RestartRequest), typeof(SettingsRequest), typeof(SwitchoverOptions)];
+    private static readonly Type[] Requests =
+        [typeof(RestartRequest), typeof(SetNodeRequest), typeof(SettingsRequest), typeof(SwitchoverOptions)];
 
     public static TheoryData<string> Lists => [.. typeof(OperationReport).Assembly.GetExportedTypes().Except(Requests)
         .SelectMany(

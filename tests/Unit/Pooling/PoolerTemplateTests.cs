@@ -218,7 +218,7 @@ public sealed class PoolerTemplateTests : IDisposable
         "included.ini, line 1: variables are not substituted")]
     [InlineData(
         "%include DIR/included.ini", "\nreports = host=db.reports port=6000",
-        "included.ini, line 2: database reports would point to db.reports, port 6000")]
+        "included.ini, line 2: no database follows the primary")]
     [InlineData("%include DIR/none.ini", "", "line 2: the included file DIR/none.ini does not exist")]
     [InlineData("%include DIR/included.ini", "%include DIR/included.ini", "nested too deeply")]
     [InlineData("%include elsewhere.ini\napp = host={{.Host}} port={{.Port}}", "", null)]
@@ -226,8 +226,12 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("app = host={{.Host}} port={{.Prot}}", "", "line 2: unknown variable {{.Prot}}")]
     [InlineData("app = host={{.Host}} prot={{.Port}}", "", "line 2: database app has the unknown parameter prot")]
     [InlineData("app = host={{.Host}} port={{.Port}} connect_query='SELECT", "", "line 2: the connection string of database app")]
-    [InlineData("app = port={{.Port}}", "", "would point to a Unix socket, port 6000")]
-    [InlineData("app = host={{.Host}}", "", "would point to db.prod, port 5432")]
+    [InlineData("app = port={{.Port}}", "", "line 2: database app would not follow a failover of this cluster")]
+    [InlineData("app = host={{.Host}}", "", "line 2: database app would have the wrong port when it points to db.prod:6000")]
+    [InlineData("app = host={{.Host}} port={{.Port}}\nreports = host=db.reports port=6000", "", null)]
+    [InlineData("app = host={{.Host}} port={{.Port}}\nro = host={{.ReadHost}} port={{.ReadPort}}", "", null)]
+    [InlineData("app = host={{.Host}} port={{.Port}}\nro = host={{.ReadHost}} port={{.Port}}", "", "write port={{.ReadPort}}")]
+    [InlineData("app = host={{.Host}} port={{.Port}}\nold = host=db.other port=6000", "", "line 3: database old would not follow")]
     [InlineData("app host={{.Host}} port={{.Port}}", "", "line 2: syntax error")]
     [InlineData("[pgbouncer]\npol_mode = session", "", "line 3: PgBouncer 1.18.0 has no setting pol_mode")]
     [InlineData("[database]\napp = host={{.Host}} port={{.Port}}", "", "line 3: PgBouncer has no section [database]")]

@@ -12,5 +12,6 @@ internal static class Scopes
         new(store, peers, config, time ?? TimeProvider.System, Manager(config.Manager));
 
     /// <summary>The product's manager, without a connection to any agent.</summary>
-    public static IClusterManager Manager(ClusterManager kind) => PgCluster.Client.ClusterManagers.For(kind, null!);
+    public static IClusterManager Manager(ClusterManager kind) =>
+        PgCluster.Client.ClusterManagers.For(new() { Name = "test", Manager = kind }, null!, TimeProvider.System);
 }

@@ -34,7 +34,10 @@ internal sealed partial class ManagedFile
     /// <summary>The revision in the stamp; null without one.</summary>
     internal long? Revision => _stamp.Success ? long.Parse(_stamp.Groups[1].Value, CultureInfo.InvariantCulture) : null;
 
-    internal bool IsEdited => _stamp.Success && _stamp.Groups[2].Value != Checksum(Text.Remove(_stamp.Index, _stamp.Length));
+    internal bool IsEdited => _stamp.Success && _stamp.Groups[2].Value != Checksum(Body);
+
+    /// <summary>The text without the stamp.</summary>
+    internal string Body => Text.Remove(_stamp.Index, _stamp.Length);
 
     internal bool HasCopy => File.Exists(Copy);
 
@@ -63,6 +66,14 @@ internal sealed partial class ManagedFile
 
         var mode = File.Exists(Path) && !OperatingSystem.IsWindows() ? File.GetUnixFileMode(Path) : ServerInstance.PrivateFile;
         DurableFile.Write(Path, content, mayHoldSecrets ? mode & ~UnixFileMode.OtherRead : mode, _owner);
+    }
+
+    /// <summary>Writes the file as the administrator's, without a copy. It may contain secrets.</summary>
+    internal void Release(byte[] content)
+    {
+        using var rights = FileSystemIdentity.Of(_owner);
+        var mode = OperatingSystem.IsWindows() ? ServerInstance.PrivateFile : File.GetUnixFileMode(Path);
+        DurableFile.Write(Path, content, mode & ~UnixFileMode.OtherRead, _owner);
     }
 
     /// <summary>Puts the administrator's last file back.</summary>

@@ -11,6 +11,7 @@ internal sealed class NodeRejoin(NodeContext node)
     private static readonly TimeSpan BaseBackupRetryInterval = TimeSpan.FromHours(1);
 
     private readonly RejoinBackoff _pause = new(node.Time);
+    private readonly UpstreamWatch _upstreams = new(node.Self, node.Config, node.Time);
 
     // When a readable standby was last stopped for a base backup that then failed; 0 for never.
     private long _baseBackupFailedAt;
@@ -24,11 +25,17 @@ internal sealed class NodeRejoin(NodeContext node)
     // False while a base backup, including one by a previous agent, may have left a directory next to the data directory.
     private bool _isCleanedUp;
 
-    /// <summary>Keeps a running standby pointed to the leader.</summary>
+    /// <summary>Keeps a running standby pointed to its upstream, which is the leader unless it cascades.</summary>
     public async Task FollowAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        var leader = node.LeaderOf(situation);
-        var streams = situation.Server.UpstreamAddress == NodeContext.TextOf(leader);
+        var upstream = node.LeaderOf(situation);
+        if (node.Self.Cascades && await node.ReadCascadeAsync(upstream.Name, cancellationToken) is var cluster
+            && _upstreams.Choose(upstream.Name, cluster, situation.Server, node.IsSuspended) is var chosen && chosen != upstream.Name)
+        {
+            upstream = StandbyAt(chosen, cluster, situation.Server);
+        }
+
+        var streams = situation.Server.UpstreamAddress == NodeContext.TextOf(upstream);
         if (streams)
         {
             // Remember the term: any timeline that this server starts later in this term was never the cluster's.
@@ -38,9 +45,9 @@ internal sealed class NodeRejoin(NodeContext node)
             node.Intend(i => i.Started());
         }
 
-        if (!streams || (leader.Slot is { } slot && slot != situation.Server.UpstreamSlot))
+        if (!streams || (upstream.Slot is { } slot && slot != situation.Server.UpstreamSlot))
         {
-            await node.RepointAsync(leader, cancellationToken);
+            await node.RepointAsync(upstream, cancellationToken);
         }
         else if (!_isCleanedUp)
         {
@@ -52,6 +59,7 @@ internal sealed class NodeRejoin(NodeContext node)
     /// <summary>Chooses between a start, a rewind and a base backup, and starts that job.</summary>
     public async Task BeginAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
+        _upstreams.Fail();
         if (_pause.IsOn(situation.Leader!.Term))
         {
             return;
@@ -224,9 +232,40 @@ internal sealed class NodeRejoin(NodeContext node)
             return new RejoinOutcome(RejoinMethod.Follow, null);
         }
 
-        var cloned = await node.Server.StandbySource.CloneAsync(leader, plan.KeepCopy, null, cancellationToken, job.Report);
-        return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
+        return new RejoinOutcome(RejoinMethod.Clone, (await CloneAsync(job, plan, leader, cancellationToken)).KeptDirectory);
     }
+
+    /// <summary>Takes the base backup from a standby if one is configured and healthy. After a failure there, the leader is used.</summary>
+    private async Task<RejoinResult> CloneAsync(
+        RunningJob job, RejoinPlan plan, UpstreamAddress leader, CancellationToken cancellationToken)
+    {
+        if ((node.Self.Cascades || node.Config.Nodes.Any(n => n.CloneFrom))
+            && await node.ReadCascadeAsync(leader.Name, cancellationToken) is var cluster && cluster.BackupSource(node.Self) is { } source)
+        {
+            try
+            {
+                var standby = StandbyAt(source, cluster, new() { State = NodeState.Unknown });
+                return await node.Server.StandbySource.CloneAsync(standby, plan.KeepCopy, null, cancellationToken, job.Report);
+            }
+            catch (PgClusterException e)
+            {
+                NodeLog.StandbyBackupFailed(node.Logger, source, leader.Name, e.Message);
+                await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+            }
+        }
+
+        return await node.Server.StandbySource.CloneAsync(leader, plan.KeepCopy, null, cancellationToken, job.Report);
+    }
+
+    /// <summary>
+    /// The replication address of another standby, with the slot that it keeps for this node. Without its report, the slot stays.
+    /// </summary>
+    private UpstreamAddress StandbyAt(string name, CascadeRule cluster, PostgresStatus server) => node.UpstreamOf(name) with
+    {
+        Slot = cluster.ServerOf(name) is { State: NodeState.Running or NodeState.NotStreaming } upstream
+            ? SlotRule.ToStreamThrough(node.Config, node.Self.Name, server, upstream.Slots)
+            : null,
+    };
 
     private void ReportRepairNeeded(RejoinPlan plan, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
     {

@@ -187,6 +187,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                 Weight = n.Weight,
                 IsOnline = n.Name == _node.Self.Name || liveness.IsOnline,
                 NoFailover = n.NoFailover,
+                NoSync = n.NoSync || n.Cascades,
                 Suspended = suspension?.ToString(),
                 HandsOver = suspension?.HandsOver == true,
             };
@@ -196,7 +197,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     private HealthState Judge(string node, PostgresStatus status) => _node.IsHealthy(node) switch
     {
         null => HealthState.Unknown,
-        true when Streams(node, status) => HealthState.Healthy,
+        true when Streams(node, status) || _node.Config.Node(node).Cascades => HealthState.Healthy,
         _ => HealthState.Unhealthy,
     };
 

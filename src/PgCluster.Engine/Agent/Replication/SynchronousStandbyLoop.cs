@@ -142,7 +142,7 @@ internal sealed partial class SynchronousStandbyLoop(
     internal static SynchronousList? Inherited(
         SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, SynchronousPolicyRecord? recorded)
     {
-        string[] others = [.. config.Nodes.Where(n => n.Name != self.Name && !n.NoFailover).Select(n => n.Name)];
+        string[] others = [.. config.Nodes.Where(n => n.Name != self.Name && n.MayBeSynchronous).Select(n => n.Name)];
         var isTooShort = present.Of(self.Name, 0).Members([.. config.Nodes.Select(n => n.Name)]).Count < present.Count;
         return config.Synchronous.Mode != SynchronousMode.Manual ? null
             : isTooShort && others.Length >= present.Count ? new(SynchronousMethod.Any, present.Count, others)
@@ -175,11 +175,13 @@ internal sealed partial class SynchronousStandbyLoop(
         SynchronousList With(Func<NodeConfig, bool> isAvailable) => SynchronousPolicyRule.Choose(
             config.Synchronous, self.FailureDomain,
             [.. config.Nodes.Where(n => n.Name != self.Name).Select(n => new SynchronousStandby(
-                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, !n.NoFailover, isAvailable(n) ? TimeSpan.MaxValue : null,
+                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, n.MayBeSynchronous,
+                isAvailable(n) ? TimeSpan.MaxValue : null,
                 isAvailable(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
             {
                 IsSuspended = isSuspended(n.Name),
                 IsVoter = isVoter(n.Name) && !IsLost(n),
+                Priority = IsLost(n) ? 0 : n.SyncPriority,
             })],
             SynchronousList.None, config.Roles.Voters - 1);
     }

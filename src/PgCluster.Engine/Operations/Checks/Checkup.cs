@@ -21,7 +21,14 @@ internal static class Checkup
     private const long DefaultQuota = 2L << 30;
 
     /// <summary>Every check.</summary>
-    public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) =>
+    public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) => facts.View.Manager is IAgentlessManager manager
+        ? [.. WithoutAgents(facts).Select(manager.Advise)]
+        : [.. WithAgents(facts)];
+
+    /// <summary>True when nothing failed; warnings are for people.</summary>
+    public static bool IsSound(IEnumerable<PreflightCheck> checks) => checks.All(c => c.Status != CheckStatus.Failed);
+
+    private static IEnumerable<PreflightCheck> WithAgents(CheckupFacts facts) =>
     [
         .. Store(facts.View.Store),
         .. Agents(facts.View),
@@ -41,8 +48,18 @@ internal static class Checkup
         .. PoolerCheckup.Run(facts),
     ];
 
-    /// <summary>True when nothing failed; warnings are for people.</summary>
-    public static bool IsSound(IEnumerable<PreflightCheck> checks) => checks.All(c => c.Status != CheckStatus.Failed);
+    private static IEnumerable<PreflightCheck> WithoutAgents(CheckupFacts facts) =>
+    [
+        .. Primary(facts),
+        .. facts.View.Manager.Check(facts),
+        .. Standbys(facts.View),
+        .. DurabilityCheckup.Run(facts.View),
+        DataLossBound.Check(facts.View, facts.Config),
+        .. Servers(facts),
+        .. InspectionChecks.Configuration(facts.View.Nodes),
+        .. VersionChecks.Run(facts.View),
+        .. PoolerCheckup.Run(facts),
+    ];
 
     private static IEnumerable<PreflightCheck> Store(StoreHealth store)
     {
@@ -142,7 +159,7 @@ internal static class Checkup
                 "stop PostgreSQL on the node that is not the leader",
                 Reason.SplitBrain),
         };
-        if (!view.Store.HasQuorum)
+        if (!view.Store.HasQuorum || !view.Manager.Has(ManagerCapability.Agents))
         {
             yield break;
         }
@@ -197,6 +214,9 @@ internal static class Checkup
                     $"the primary may have lost commits: stop writes and copy the data directory of {node.Name} before any "
                         + $"node is repaired",
                     Reason.SplitBrain),
+                _ when node.Postgres is { IsReplayingDelayed: true } => new("StandbyStreams", CheckStatus.Warning,
+                    $"{node.Name} is a delayed standby, and reconnects when it has replayed its WAL up to {status.Lsn}",
+                    "wait for its recovery_min_apply_delay to pass; until then, the primary retains the WAL for it"),
                 (NodeState.Running, NodeRole.Standby) when node.Postgres is { ReplayPaused: true } paused =>
                     Paused(node.Name, paused, primary?.Postgres),
                 (NodeState.Running, NodeRole.Standby) when primary is null || status.Timeline == primary.Node.Timeline =>
@@ -221,7 +241,7 @@ internal static class Checkup
             };
         }
 
-        foreach (var check in SlotCheckup.Run(view))
+        foreach (var check in TopologyCheckup.Run(view).Concat(SlotCheckup.Run(view)))
         {
             yield return check;
         }
@@ -328,6 +348,7 @@ internal static class Checkup
 
     private static IEnumerable<PreflightCheck> Servers(CheckupFacts facts)
     {
+        var hasAgents = facts.View.Manager.Has(ManagerCapability.Agents);
         var answering = facts.View.Nodes.Where(n => n.Node.State is NodeState.Running or NodeState.NotStreaming).ToArray();
         var unknown = answering.Where(n => !facts.Settings.ContainsKey(n.Name)).Select(n => n.Name).ToArray();
         if (unknown.Length > 0)
@@ -366,7 +387,7 @@ internal static class Checkup
                 "set full_page_writes = on and reload");
         }
 
-        foreach (var rights in asked.Where(n => n.Settings.MissingRights.Count > 0)
+        foreach (var rights in asked.Where(n => hasAgents && n.Settings.MissingRights.Count > 0)
             .ToLookup(n => string.Join(", ", n.Settings.MissingRights), n => n.Name))
         {
             yield return new("AgentRights", CheckStatus.Failed,
@@ -398,7 +419,7 @@ internal static class Checkup
                 "fix that first; until then, a node that cannot replicate or be rewound needs an operator");
         }
 
-        if (answering.Length > 0 && fixedInPlace.Count == 0)
+        if (hasAgents && answering.Length > 0 && fixedInPlace.Count == 0)
         {
             yield return new("CanBeCopied", CheckStatus.Passed, "every node can be reinitialized from a base backup");
         }

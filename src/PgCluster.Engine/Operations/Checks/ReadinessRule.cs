@@ -54,6 +54,7 @@ internal static class ReadinessRule
 
         return primary.Standbys.FirstOrDefault(s => s.Name == node.Name) switch
         {
+            null when node.Node.ReplicateFrom.Count > 0 && node.Node.Timeline == leader.Node.Timeline => null,
             null => $"it does not stream from {leads}{Evidence(node)}",
             { State: not "streaming" } peer => $"it does not stream from {leads} yet: {peer.State}",
             _ when node.Node.Timeline != leader.Node.Timeline => string.Create(
@@ -68,6 +69,7 @@ internal static class ReadinessRule
     private static string? Health(ReadinessSnapshot look, NodeObservation node) => (node.Postgres, look.Consensus) switch
     {
         (null, _) => null,
+        _ when !look.View.Manager.Has(ManagerCapability.Agents) => null,
         (_, null) => look.View.Store.HasQuorum ? "the votes of the health observers are unknown" : null,
         (_, { } consensus) => consensus.Of(node.Name) is { IsHealthy: false } verdict
             ? string.Create(

@@ -24,7 +24,7 @@ internal static class SlotCheckup
         yield return Retention(view.Primary.Name, primary);
         foreach (var node in view.Nodes.Where(n => n.Name != view.Primary.Name && n.Postgres?.Role == NodeRole.Standby))
         {
-            if (Forgotten(node.Name, node.Postgres!, view.ExternalSlots) is { } check)
+            if (Forgotten(node.Name, node.Postgres!, [.. view.ExternalSlots, .. node.Manager?.Slots ?? []]) is { } check)
             {
                 yield return check;
             }

@@ -8,4 +8,12 @@ internal static class VersionChecks
         .Where(nodes => nodes.Key is not null)
         .Select(nodes => new PreflightCheck(
             "ServerVersion", CheckStatus.Warning, $"{string.Join(", ", nodes)}: {nodes.Key}", PostgresVersions.Remedy));
+
+    /// <summary>A failed check for each agent of the first release, which ignores the records of later features.</summary>
+    /// <param name="feature">What such an agent cannot do, as a verb phrase.</param>
+    public static IEnumerable<PreflightCheck> CurrentAgents(IEnumerable<(string Node, string? Version)> agents, string feature) => agents
+        .Where(agent => agent.Version?.StartsWith("0.1.0", StringComparison.Ordinal) == true)
+        .Select(agent => new PreflightCheck("AgentVersions", CheckStatus.Failed,
+            $"the agent of {agent.Node} runs version {agent.Version}, which cannot {feature}", "upgrade it with Update-PgDaemon",
+            Reason.NotSupportedHere));
 }

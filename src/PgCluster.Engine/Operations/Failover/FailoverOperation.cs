@@ -105,7 +105,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             StepNames.Resume, "resume the poolers", _toPause, Options.PauseExpiry, ct => ResumeRemainingAsync(_toPause, ct),
             isRetried: true);
         Step(
-            "publish", $"confirm that etcd lists {Plan.To} as the primary", null, Options.FollowTimeout,
+            "publish", $"confirm that etcd lists {Plan.To} as the primary", Cluster.Manager.Has(ManagerCapability.Agents) ? null : [],
+            Options.FollowTimeout,
             ct => ConfirmPublishedAsync(Target, ct),
             isRetried: true);
     }

@@ -30,7 +30,7 @@ internal sealed class PlannedPause(
     /// <summary>The time between two attempts, in which the clients that have waited are served.</summary>
     private TimeSpan Respite => AttemptLength * 2;
 
-    private ICommonNodeAgent Agent => cluster.Peers.Node(primary);
+    private ICommonNodeAgent Agent => cluster.Peers.Server(primary);
 
     /// <summary>The timeout of a step that calls this class.</summary>
     public static TimeSpan StepTimeout(FailoverConfig options) => options.BlockerTimeout + options.PauseTimeout + options.FollowTimeout;

@@ -41,6 +41,18 @@ internal sealed class OperationHost(ClusterScope cluster) : IOperationHost
         }
     }
 
+    /// <summary>Runs an operation that this agent has planned, so that clients can watch it. Returns when it has finished.</summary>
+    /// <exception cref="OperationCanceledException">The agent is stopping.</exception>
+    public Task RunAsync(ClusterOperation operation)
+    {
+        lock (_sync)
+        {
+            _operations.RemoveAll(o => o.Finished.IsCompleted && !_answers.ContainsKey(o.Id));
+            _operations.Add(_isClosed ? throw new OperationCanceledException() : new(operation));
+            return _operations[^1].Finished;
+        }
+    }
+
     public async Task<OperationStatus?> WatchAsync(string? id, int knownEvents, CancellationToken cancellationToken)
     {
         if (All().FirstOrDefault(o => id is null ? !o.Finished.IsCompleted : o.Id == id) is not { } operation)

@@ -72,7 +72,7 @@ internal static class NodeSuspensionChecks
         }
 
         yield return Policy(view, request, config, node, primary);
-        if (config.Synchronous.Mode == SynchronousMode.Manual
+        if (HasFixedList(config)
             && ListOf(view, primary).Standbys.Contains(node.Name, StringComparer.OrdinalIgnoreCase))
         {
             yield return new("ManualList", CheckStatus.Warning,
@@ -80,6 +80,9 @@ internal static class NodeSuspensionChecks
                 $"remove {node.Name} from that setting too; otherwise commits may wait for it, and an election may need its vote");
         }
     }
+
+    private static bool HasFixedList(ClusterConfig config) =>
+        config.Synchronous.Mode == SynchronousMode.Manual && !config.Manager.Has(ManagerCapability.ReplacesSynchronousStandbys);
 
     private static SynchronousPolicyRecord ListOf(ClusterView view, string? primary) =>
         SynchronousPolicyRecord.Parse(
@@ -98,9 +101,10 @@ internal static class NodeSuspensionChecks
         };
         string[] left =
         [
-            .. view.Nodes.Where(n => n.Name != node.Name && n.Name != primary && !n.Node.NoFailover && n.Node.Suspended is null
+            .. view.Nodes.Where(n => n.Name != node.Name && n.Name != primary
+                && n.Node is { NoFailover: false, NoSync: false, ReplicateFrom: [], Suspended: null }
                 && n.Node.State == NodeState.Running
-                && (config.Synchronous.Mode != SynchronousMode.Manual || list.Standbys.Contains(n.Name, StringComparer.OrdinalIgnoreCase)
+                && (!HasFixedList(config) || list.Standbys.Contains(n.Name, StringComparer.OrdinalIgnoreCase)
                     || list.Standbys.Contains("*")))
                 .Select(n => n.Name),
         ];

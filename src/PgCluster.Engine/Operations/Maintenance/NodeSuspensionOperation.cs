@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
@@ -278,7 +279,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     {
         try
         {
-            return await Peers.Node(request.Node).GetSessionsAsync(cancellationToken);
+            return await Peers.Server(request.Node).GetSessionsAsync(cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.PostgresUnavailable)
         {

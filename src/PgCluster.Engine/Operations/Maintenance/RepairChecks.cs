@@ -22,7 +22,8 @@ internal static class RepairChecks
         return Plan(view, request, checks) with
         {
             Needed = !streams,
-            Why = streams ? $"it streams from {view.Primary!.Name}" : checks.First(c => c.Status == CheckStatus.Failed).Evidence,
+            Why = streams ? $"it streams from {view.Nodes.First(n => n.Name == request.Node).Node.Upstream}"
+                : checks.First(c => c.Status == CheckStatus.Failed).Evidence,
         };
     }
 
@@ -68,7 +69,8 @@ internal static class RepairChecks
     /// <summary>True when the node streams from the one primary, on its timeline.</summary>
     internal static bool Streams(ClusterView view, string node) => view.Primary is { } primary
         && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node is { Role: NodeRole.Standby, State: NodeState.Running } standby
-        && standby.Upstream == primary.Name && standby.Timeline >= primary.Node.Timeline;
+        && (standby.Upstream == primary.Name || standby.ReplicateFrom.Contains(standby.Upstream))
+        && standby.Timeline >= primary.Node.Timeline;
 
     private static RepairPlan Plan(ClusterView view, RepairRequest request, IReadOnlyList<PreflightCheck> checks) => new()
     {

@@ -168,7 +168,7 @@ internal abstract class RollingRestartOperation(ClusterScope cluster, string why
         while (true)
         {
             var primary = await ServerOfAsync(Primary, cancellationToken);
-            var missing = standbys.Where(s => !primary.Standbys.Any(p => p.Name == s && p.State == "streaming")).ToArray();
+            var missing = await NotStreamingAsync(standbys, primary, cancellationToken);
             var synchronous = Synchronous(primary);
             if (missing.Length == 0 && synchronous >= _synchronous)
             {

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
@@ -44,7 +45,8 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
 
                 var streams = own.Postgres is { State: NodeState.Running, Role: NodeRole.Standby }
                     && reports.Any(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary } primary
-                        && primary.Standbys.Any(s => s.Name == request.Name && s.State == "streaming"));
+                        && (primary.Standbys.Any(s => s.Name == request.Name && s.State == "streaming")
+                            || new CascadeRule(Config, r.Name, reports).ReachesPrimary(request.Name)));
                 return streams ? null : own.Postgres.Evidence;
             },
             cancellationToken);

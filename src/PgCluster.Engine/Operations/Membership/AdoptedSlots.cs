@@ -21,7 +21,7 @@ internal static class AdoptedSlots
 
         var servers = Servers(facts);
         var used = servers.Where(n => n.Server.Role == NodeRole.Standby && SlotRule.HasForeignSlot(n.Server))
-            .Select(n => new FormerSlot(n.Server.UpstreamSlot!, n.Name));
+            .Select(n => new FormerSlot(n.Server.UpstreamSlot!, facts.Config.Node(n.Name).Cascades ? null : n.Name));
         var named = facts.Nodes.Select(n => SlotName.Of(n.Name)[SlotName.Prefix.Length..]).ToHashSet(StringComparer.Ordinal);
         var idle = servers.SelectMany(n => ExternalSlots.Of(n.Server)).GroupBy(s => s.Name)
             .Where(copies => named.Contains(copies.Key) && !copies.Any(s => s.Active))

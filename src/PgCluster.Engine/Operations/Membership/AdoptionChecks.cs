@@ -107,7 +107,8 @@ internal static class AdoptionChecks
     /// <summary>The standbys that stream under another name than their node's, or from another address.</summary>
     public static IEnumerable<SurveyedNode> Renamed(InitializeFacts facts, NodeConfig? primary) => facts.Nodes.Where(n =>
         n.Name != primary?.Name && n.Survey is { Server: { Role: NodeRole.Standby, State: NodeState.Running } } survey
-        && (survey.StreamsAs != n.Name || (primary is not null && survey.Server.UpstreamAddress != AddressOf(primary))));
+        && (survey.StreamsAs != n.Name || (primary is not null && survey.Server.UpstreamAddress != AddressOf(primary)
+            && !facts.Config.Nodes.Any(o => n.Node.ReplicateFrom.Contains(o.Name) && AddressOf(o) == survey.Server.UpstreamAddress))));
 
     private static IEnumerable<PreflightCheck> Names(InitializeFacts facts, NodeConfig? primary)
     {
@@ -125,7 +126,7 @@ internal static class AdoptionChecks
                     + "; adoption sets the node name and the configured host in primary_conninfo, with a reload");
     }
 
-    /// <summary>Under management every standby streams from the primary: who has spared it that will want to know.</summary>
+    /// <summary>Warns about a cascade that the configuration does not declare.</summary>
     private static IEnumerable<PreflightCheck> Cascades(InitializeFacts facts, NodeConfig? primary)
     {
         if (facts.Nodes.FirstOrDefault(n => n.Name == primary?.Name)?.Survey?.Server is not { } server)
@@ -139,12 +140,11 @@ internal static class AdoptionChecks
                 && (facts.Nodes.Any(o => AddressOf(o.Node) == upstream) || server.Standbys.All(s => s.Name != n.Survey.StreamsAs)))
             .ToArray();
         yield return cascaded.Length == 0
-            ? new("NoCascade", CheckStatus.Passed, "every standby streams directly from the primary")
+            ? new("NoCascade", CheckStatus.Passed, "every standby streams from the primary, or as nodes.replicate_from says")
             : new("NoCascade", CheckStatus.Warning,
                 $"{string.Join(", ", cascaded.Select(n => $"{n.Name} streams from {n.Survey!.Server.UpstreamAddress}"))}, not from the "
-                    + $"primary; after adoption, every node streams directly from {primary!.Name}",
-                "make sure that the primary and its network can serve all standbys, or remove these nodes from the configuration "
-                    + "to leave their replication unchanged");
+                    + $"primary; after adoption, these nodes stream directly from {primary!.Name}",
+                "set replicate_from for these nodes to keep the cascade, or make sure that the primary and its network can serve them");
     }
 
     private static string AddressOf(NodeConfig node) => $"{node.Host}:{node.Port.ToString(CultureInfo.InvariantCulture)}";

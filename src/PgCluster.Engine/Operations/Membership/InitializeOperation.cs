@@ -86,7 +86,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             Options.FollowTimeout, Guarded(ct => StreamAsync(Options.FollowTimeout, ct)));
     }
 
-    private async Task<InitializeFacts> LookAsync(CancellationToken cancellationToken)
+    public async Task<InitializeFacts> LookAsync(CancellationToken cancellationToken)
     {
         var health = Store.GetHealthAsync(cancellationToken);
         var nodes = Task.WhenAll(Config.Nodes.Select(n => SurveyAsync(n, cancellationToken)));
@@ -166,6 +166,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     {
         try
         {
+            await Store.DeleteAsync(StoreKeys.Released, cancellationToken);
             await Peers.Node(Primary.Name).BeginServerAsync(Token, cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost)
@@ -195,6 +196,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             ],
             [
                 new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson()),
+                new StoreOperation.Delete(StoreKeys.Released),
                 .. (_replaced is null ? [] : LeadershipKeys).Select(key => new StoreOperation.Delete(key)),
             ],
             cancellationToken);
@@ -254,8 +256,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         while (true)
         {
             var primary = await Peers.Node(Primary.Name).GetStatusAsync(cancellationToken);
-            var streaming = primary.Postgres.Standbys.Where(s => s.State == "streaming").Select(s => s.Name).ToHashSet();
-            var missing = standbys.Where(n => !streaming.Contains(n)).ToArray();
+            var missing = await NotStreamingAsync(standbys, primary.Postgres, cancellationToken);
             var changing = missing.Length > 0 ? [] : await ChangingSlotsAsync(standbys, primary.Postgres, cancellationToken);
             if (missing.Length + changing.Count == 0)
             {
@@ -299,7 +300,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         IEnumerable<string> standbys, PostgresStatus primary, CancellationToken cancellationToken)
     {
         var changing = new List<string>();
-        foreach (var name in standbys.Where(_ => Config.Rejoin.Slots))
+        foreach (var name in standbys.Where(name => Config.Rejoin.Slots && !Config.Node(name).Cascades))
         {
             if (!primary.Slots.Any(s => s is { Active: true, Logical: false } && s.Name == SlotName.Of(name))
                 && !SlotRule.HasForeignSlot(await ServerOfAsync(name, cancellationToken)))

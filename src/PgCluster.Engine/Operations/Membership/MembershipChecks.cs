@@ -42,6 +42,9 @@ internal static class MembershipChecks
         PreflightCheck[] checks =
         [
             .. Managed(facts), WellFormed(request), .. retires ? Retired(facts, after, node.Name) : [], .. Rules(facts.Config, after),
+            .. request is { NoSync: null, SyncPriority: null, ReplicateFrom: null, CloneFrom: null, NoLoadBalance: null, Tags: null }
+                ? []
+                : VersionChecks.CurrentAgents(facts.View.Nodes.Select(n => (n.Name, n.Node.AgentVersion)), "apply these options"),
         ];
         return Plan(OperationKinds.SetNode, facts, checks) with { Node = node.Name };
     }
@@ -64,7 +67,9 @@ internal static class MembershipChecks
     /// <summary>Of a node that is changed what was asked for, and nothing else.</summary>
     internal static MemberRecord RecordOf(SetNodeRequest request) => new()
     {
-        FailureDomain = request.FailureDomain, Weight = request.Weight, NoFailover = request.NoFailover, By = request.Actor,
+        FailureDomain = request.FailureDomain, Weight = request.Weight, NoFailover = request.NoFailover, NoSync = request.NoSync,
+        SyncPriority = request.SyncPriority, ReplicateFrom = request.ReplicateFrom, CloneFrom = request.CloneFrom,
+        NoLoadBalance = request.NoLoadBalance, Tags = request.Tags, By = request.Actor,
     };
 
     private static OperationPlan Plan(string kind, MembershipFacts facts, PreflightCheck[] checks) => new()
@@ -194,11 +199,15 @@ internal static class MembershipChecks
 
     private static PreflightCheck WellFormed(SetNodeRequest request) => request switch
     {
-        { FailureDomain: null, Weight: null, NoFailover: null } => new(
+        _ when RecordOf(request) == new MemberRecord { By = request.Actor } => new(
             "WellFormed", CheckStatus.Failed, "no setting was specified",
-            "specify -FailureDomain, -Weight or -NoFailover", Reason.InvalidArgument),
+            "specify an option, such as -FailureDomain, -Weight or -NoFailover", Reason.InvalidArgument),
         { FailureDomain: { } domain } when ConfigKinds.Text.Parse(domain, null).Expected is { } text => new(
             "WellFormed", CheckStatus.Failed, $"the failure domain is not {text}", "correct the failure domain", Reason.InvalidArgument),
+        _ when (MemberRule.MistakeIn(request.Name, RecordOf(request))
+            ?? request.Tags?.Where(tag => tag.IndexOf('=', StringComparison.Ordinal) <= 0)
+                .Select(tag => $"its tag '{tag}' is not name=value").FirstOrDefault()) is { } mistake =>
+            new("WellFormed", CheckStatus.Failed, $"{request.Name}: {mistake}", "correct the arguments", Reason.InvalidArgument),
         _ => new("WellFormed", CheckStatus.Passed, "the settings are valid"),
     };
 

@@ -4,16 +4,18 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>What of a node can be set while it runs: failure domain, weight and no_failover.</summary>
+/// <summary>The options of a node that can be changed while it runs.</summary>
 internal static class NodeSettings
 {
-    /// <summary>Where the two differ, by the options of the configuration file, for example weight: 0 -> 10.</summary>
+    /// <summary>The options in which two nodes differ, for example weight: 0 -> 10.</summary>
     public static IReadOnlyList<string> Differences(NodeConfig from, NodeConfig to) =>
-        [.. new[] { Domain(from, to), Weight(from, to), NoFailover(from, to) }.OfType<string>()];
+    [
+        .. Values(from).Zip(Values(to)).Where(pair => pair.First != pair.Second)
+            .Select(pair => $"{pair.First.Option}: {pair.First.Value} -> {pair.Second.Value}"),
+    ];
 
     /// <summary>
-    /// Where the cluster's word on a node is another than its configuration file's, as <see cref="Differences"/>; none for a node that the
-    /// file does not have.
+    /// The <see cref="Differences"/> between the file and the options in effect; none for a node that the file does not have.
     /// </summary>
     /// <param name="now">The configuration in effect.</param>
     public static IReadOnlyList<string> Overrides(ClusterConfig file, ClusterConfig now, string name) =>
@@ -21,25 +23,35 @@ internal static class NodeSettings
             ? Differences(written, inEffect)
             : [];
 
-    /// <summary>A record with the settings of another where that has some; the rest as it is.</summary>
+    /// <summary>A record with the options that <paramref name="change"/> sets.</summary>
     internal static MemberRecord Change(MemberRecord record, MemberRecord change) => record with
     {
         FailureDomain = change.FailureDomain ?? record.FailureDomain,
         Weight = change.Weight ?? record.Weight,
         NoFailover = change.NoFailover ?? record.NoFailover,
+        NoSync = change.NoSync ?? record.NoSync,
+        SyncPriority = change.SyncPriority ?? record.SyncPriority,
+        ReplicateFrom = change.ReplicateFrom ?? record.ReplicateFrom,
+        CloneFrom = change.CloneFrom ?? record.CloneFrom,
+        NoLoadBalance = change.NoLoadBalance ?? record.NoLoadBalance,
+        Tags = change.Tags ?? record.Tags,
         By = change.By,
     };
 
-    private static string? Domain(NodeConfig from, NodeConfig to) =>
-        from.FailureDomain == to.FailureDomain ? null : $"failure_domain: {OrNone(from.FailureDomain)} -> {OrNone(to.FailureDomain)}";
+    private static (string Option, string Value)[] Values(NodeConfig node) =>
+    [
+        ("failure_domain", OrNone(node.FailureDomain)),
+        ("weight", node.Weight.ToString(CultureInfo.InvariantCulture)),
+        ("no_failover", Flag(node.NoFailover)),
+        ("no_sync", Flag(node.NoSync)),
+        ("sync_priority", node.SyncPriority.ToString(CultureInfo.InvariantCulture)),
+        ("replicate_from", OrNone(string.Join(' ', node.ReplicateFrom))),
+        ("clone_from", Flag(node.CloneFrom)),
+        ("no_load_balance", Flag(node.NoLoadBalance)),
+        ("tags", OrNone(string.Join(' ', node.Tags))),
+    ];
 
-    private static string? Weight(NodeConfig from, NodeConfig to) =>
-        from.Weight == to.Weight ? null : string.Create(CultureInfo.InvariantCulture, $"weight: {from.Weight} -> {to.Weight}");
+    private static string OrNone(string text) => text.Length == 0 ? "none" : text;
 
-    private static string? NoFailover(NodeConfig from, NodeConfig to) =>
-        from.NoFailover == to.NoFailover ? null : $"no_failover: {Flag(from)} -> {Flag(to)}";
-
-    private static string OrNone(string domain) => domain.Length == 0 ? "none" : domain;
-
-    private static string Flag(NodeConfig node) => node.NoFailover ? "true" : "false";
+    private static string Flag(bool value) => value ? "true" : "false";
 }

@@ -19,7 +19,7 @@ internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file,
             AgentsStep("wait until every agent has loaded the new settings", facts.Config.Nodes);
         }
 
-        if (changed.NoFailover && !node.NoFailover && CommitsWait && Plan.From is { } primary && primary != node.Name)
+        if (node.MayBeSynchronous && !changed.MayBeSynchronous && CommitsWait && Plan.From is { } primary && primary != node.Name)
         {
             Step("synchronous", $"wait until {node.Name} is replaced as a synchronous standby", [primary],
                 ToSettle, WaitUntilNotSynchronousAsync);

@@ -16,7 +16,7 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
         string[] unknown = [.. config.Poolers.Select(p => p.Name).Except(known.Select(p => p.Name), StringComparer.Ordinal)];
         var plain = Names(p => p.Settings!.ClientTlsMode == "disable");
         var unprepared = Names(p => !KeepsPreparedStatements(p));
-        var without = Names(p => !p.Databases.Contains(login.Database));
+        var without = Names(p => !p.Databases.Concat(p.ReadDatabases.Values).Contains(login.Database));
         login = login with
         {
             CaFile = login.CaFile ?? (config.Tls.Enabled && plain.Length == 0 ? config.Tls.CaFile : null),
@@ -52,6 +52,19 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
 
         string Names(Func<PoolerInfo, bool> which) => string.Join(", ", known.Where(which).Select(p => p.Name));
     }
+
+    /// <summary>The name of the poolers' read-only entry for a database.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the poolers have none in common.</exception>
+    public static string ReadEntryOf(string database, IReadOnlyList<PoolerInfo> poolers) =>
+        poolers.Where(p => p.Settings is not null).Select(p => p.ReadDatabases.GetValueOrDefault(database)).Distinct()
+            .ToArray() is [{ } entry]
+            ? entry
+            : throw new PgClusterException(
+                Reason.InvalidConfiguration, $"the poolers have no common read-only entry for database {database}")
+            {
+                Remedy = $"start the poolers, and add this line to each template: {database}_ro = "
+                    + $$$"""host={{.ReadHost}} port={{.ReadPort}} dbname={{{database}}}""",
+            };
 
     /// <summary>True when a statement that a client has prepared still exists in its next transaction.</summary>
     public static bool KeepsPreparedStatements(PoolerInfo pooler) =>

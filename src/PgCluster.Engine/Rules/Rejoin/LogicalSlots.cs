@@ -22,8 +22,9 @@ internal static partial class LogicalSlots
 
     /// <summary>The settings that this server lacks; empty when there is nothing to do.</summary>
     /// <param name="leaderSlots">The leader's slots; null when this server leads.</param>
+    /// <param name="cascades">True for a cascading standby. PostgreSQL synchronizes slots only from the primary.</param>
     public static IReadOnlyDictionary<string, string> MissingSettings(
-        ClusterConfig config, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots)
+        ClusterConfig config, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, bool cascades = false)
     {
         var wanted = new Dictionary<string, string>(StringComparer.Ordinal);
         if (!AreKept(config, server))
@@ -35,6 +36,10 @@ internal static partial class LogicalSlots
         {
             // A name without a slot would hold up all consumers.
             wanted[WaitedFor] = server.Slots.Any(s => s.Logical) ? string.Join(", ", Synchronous(server)) : "";
+        }
+        else if (cascades)
+        {
+            wanted["sync_replication_slots"] = "off";
         }
         else if (server.UpstreamSlot is { Length: > 0 } && leaderSlots.Any(s => s.Logical))
         {

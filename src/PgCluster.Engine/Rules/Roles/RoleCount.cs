@@ -53,7 +53,7 @@ internal sealed class RoleCount
     public int StandBysBeside(RoleMember member) => Beside(_standByDomains, member);
 
     /// <summary>True when nothing but its health speaks against a member as a voter.</summary>
-    public static bool MayVote(RoleMember member) => member is { NoFailover: false, Suspended: null };
+    public static bool MayVote(RoleMember member) => member is { NoFailover: false, NoSync: false, Suspended: null };
 
     /// <summary>True for a voter that is of use. The primary is one whatever is said of it: it has every commit.</summary>
     public static bool CountsAsVoter(RoleMember member) =>

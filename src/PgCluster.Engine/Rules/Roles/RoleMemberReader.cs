@@ -12,7 +12,7 @@ internal static class RoleMemberReader
     private static readonly JsonDocumentOptions Lenient = new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
 
     private static readonly string[] Known =
-        ["name", "role", "is_primary", "failure_domain", "weight", "is_online", "no_failover", "suspended"];
+        ["name", "role", "is_primary", "failure_domain", "weight", "is_online", "no_failover", "no_sync", "suspended"];
 
     /// <summary>Reads JSON: an array of members or nodes, or an object whose property members or nodes is one.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it is no such JSON; the message says where.</exception>
@@ -76,6 +76,7 @@ internal static class RoleMemberReader
                 FailureDomain = Text(all, "failuredomain"),
                 Weight = Number(all, "weight", member),
                 NoFailover = Flag(all, "nofailover", member) ?? false,
+                NoSync = Flag(all, "nosync", member) ?? false,
                 Suspended = Suspension(all),
             });
         }
@@ -96,6 +97,7 @@ internal static class RoleMemberReader
             Weight = Number(all, "weight", member),
             IsOnline = Flag(all, "isonline", member) ?? true,
             NoFailover = Flag(all, "nofailover", member) ?? false,
+            NoSync = Flag(all, "nosync", member) ?? false,
             Suspended = Suspension(all),
         };
     }
@@ -118,6 +120,7 @@ internal static class RoleMemberReader
             Weight = node.Weight,
             IsOnline = node.State is NodeState.Running or NodeState.NotStreaming,
             NoFailover = node.NoFailover,
+            NoSync = node.NoSync || node.ReplicateFrom.Count > 0,
             Suspended = node.Suspended,
         };
     }

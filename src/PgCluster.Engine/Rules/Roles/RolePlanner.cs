@@ -293,6 +293,7 @@ internal static class RolePlanner
             }
 
             var voter = member.NoFailover ? "no_failover is set"
+                : member.NoSync ? "no_sync or replicate_from is set"
                 : RoleRule.IsTooSmall(_after, _request) ? RoleRule.TooSmall(_after.Length, _request)
                 : After(MemberRole.Voter, member) ?? Enough(census.Voters);
             return member.Role == MemberRole.StandBy

@@ -182,7 +182,10 @@ internal static class RoleRule
                     m => $"{m.Name} is offline, and there are enough StandBy nodes without it");
 
     /// <summary>What an administrator has against a member as a voter.</summary>
-    internal static string Bar(RoleMember member) => member.Suspended is { } suspended ? $"is {suspended}" : "is marked no_failover";
+    internal static string Bar(RoleMember member) =>
+        member.Suspended is { } suspended ? $"is {suspended}"
+        : member.NoFailover ? "is marked no_failover"
+        : "has no_sync or replicate_from";
 
     private static bool IsCandidate(RoleMember member) =>
         member is { IsOnline: true, Role: not MemberRole.Voter } && RoleCount.MayVote(member);

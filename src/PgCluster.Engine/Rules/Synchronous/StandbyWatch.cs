@@ -45,11 +45,12 @@ internal sealed class StandbyWatch(
         track.AbsentSince = isAvailable ? null : track.AbsentSince ?? (flushed is not null && stalled ? track.MovedAt : now);
         track.CaughtUpSince = isCaughtUp ? track.CaughtUpSince ?? now : null;
         return new SynchronousStandby(
-            node.Name, node.FailureDomain, node.Weight, !node.NoFailover, Since(track.CaughtUpSince), Since(track.AbsentSince),
+            node.Name, node.FailureDomain, node.Weight, node.MayBeSynchronous, Since(track.CaughtUpSince), Since(track.AbsentSince),
             Absence(track))
         {
             IsSuspended = isSuspended(node.Name),
             IsVoter = isVoter(node.Name),
+            Priority = node.SyncPriority,
         };
 
         TimeSpan? Since(long? then) => then is { } t ? time.GetElapsedTime(t, now) : null;

@@ -52,4 +52,7 @@ internal sealed record SynchronousList(SynchronousMethod Method, int Count, IRea
 
     /// <summary>True when the node is listed.</summary>
     public bool Names(string node) => Standbys.Contains(node, StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>True when the node is listed by its name or by <c>*</c>.</summary>
+    public bool Admits(string node) => Names(node) || Names("*");
 }

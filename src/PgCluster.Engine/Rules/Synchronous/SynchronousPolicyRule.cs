@@ -26,8 +26,8 @@ namespace PgCluster.Engine.Rules;
 /// <para>
 /// The list does not flap. A standby is added after it has streamed within the lag limit for <see cref="Settled"/> without interruption.
 /// It is added at once when mode protection has too few, or when it replaces a node that is taken out of service. It is removed when its
-/// absence exceeds the limit. With method first, a healthy listed standby is replaced only for a better failure domain, never for weight
-/// or name.
+/// absence exceeds the limit. With method first, a healthy listed standby is replaced only for a higher priority or a better failure
+/// domain, never for weight or name.
 /// </para>
 /// </remarks>
 internal static class SynchronousPolicyRule
@@ -55,7 +55,7 @@ internal static class SynchronousPolicyRule
         var usable = eligible.Where(n => present.Names(n.Name) ? !n.IsLost : n.HealthyFor >= Settled).ToArray();
         var substitutes = usable.Where(n => !n.IsVoter).OrderBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.Merits, preference)
             .Take(Math.Max(0, places - usable.Count(n => n.IsVoter))).ToArray();
-        var available = usable.Where(n => n.IsVoter || substitutes.Contains(n)).ToArray();
+        var available = OfHighestPriority([.. usable.Where(n => n.IsVoter || n.Priority > 0 || substitutes.Contains(n))], config.Standbys);
         if (config.Mode == SynchronousMode.Protection && available.Length < config.Standbys)
         {
             // Commits are blocked, so any standby that can unblock them is listed at once. The remaining places stay with their holders.
@@ -80,7 +80,8 @@ internal static class SynchronousPolicyRule
         SynchronousStandby[] named = config.Method == SynchronousMethod.Any
             ? elsewhere.Length >= config.Standbys ? elsewhere : available
             : [
-                .. available.OrderBy(n => preference.IsElsewhere(n.FailureDomain) ? 0 : 1).ThenBy(n => present.Names(n.Name) ? 0 : 1)
+                .. available.OrderByDescending(n => n.Priority).ThenBy(n => preference.IsElsewhere(n.FailureDomain) ? 0 : 1)
+                    .ThenBy(n => present.Names(n.Name) ? 0 : 1)
                     .ThenBy(n => n.Merits, preference).Take(config.Standbys)
             ];
         var count = Math.Min(config.Standbys, named.Length);
@@ -147,6 +148,10 @@ internal static class SynchronousPolicyRule
         var available = others.Count(n => n.AbsentFor is null && both.Names(n.Name));
         return isOneOfThem || available < both.Count ? wanted : both;
     }
+
+    /// <summary>Leaves out the lower priorities that are not needed to have <paramref name="count"/> standbys.</summary>
+    private static SynchronousStandby[] OfHighestPriority(SynchronousStandby[] standbys, int count) =>
+        [.. standbys.Where(n => standbys.Count(other => other.Priority > n.Priority) < count)];
 
     /// <summary>True when the earlier lists can be dropped soon. Until then, another change could leave no standby electable.</summary>
     private static bool IsSettling(SynchronousSituation situation, SynchronousList present, SynchronousPolicyRecord enforced) =>
@@ -227,7 +232,7 @@ internal sealed record SynchronousSituation(
 /// <param name="Name">The node's name, which is also its application_name.</param>
 /// <param name="FailureDomain">Rack, zone or site; empty when unknown.</param>
 /// <param name="Weight">The operator's preference among equal nodes.</param>
-/// <param name="MayLead">False with no_failover: a commit that only this node has could not be saved by promoting it.</param>
+/// <param name="MayLead">See <see cref="NodeConfig.MayBeSynchronous"/>.</param>
 /// <param name="HealthyFor">How long it has been healthy and streaming within the lag limit; null when it is not.</param>
 /// <param name="AbsentFor">How long it has been disconnected, stalled or unhealthy; null when it is available.</param>
 /// <param name="Absence">How long it may be absent before it is removed from the list.</param>
@@ -239,6 +244,9 @@ internal sealed record SynchronousStandby(
 
     /// <summary>True for a synchronous candidate. Other nodes are listed only while there are too few candidates.</summary>
     public bool IsVoter { get; init; } = true;
+
+    /// <summary>nodes.sync_priority.</summary>
+    public int Priority { get; init; }
 
     /// <summary>True when the node has been absent for long enough to be removed from the list.</summary>
     public bool IsLost => AbsentFor is { } gone && gone >= Absence;

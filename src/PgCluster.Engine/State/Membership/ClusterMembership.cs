@@ -30,7 +30,7 @@ internal sealed class ClusterMembership(ClusterConfig file, Members members)
     /// </summary>
     public bool IsCurrent(Members now)
     {
-        if (now.Revision == Revision || MemberOverlay.Apply(file, now).Equals(Config))
+        if (MemberOverlay.Apply(file, now).Equals(Config))
         {
             Revision = now.Revision;
             return true;
@@ -46,6 +46,9 @@ internal sealed class ClusterMembership(ClusterConfig file, Members members)
 /// <param name="Revision">Revision of the latest change; 0 when there was none, -1 when the store was not asked.</param>
 internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records, long Revision)
 {
+    /// <summary>Null when the cluster has inherited none.</summary>
+    public InheritedOptions? Inherited { get; init; }
+
     /// <summary>What is known before the store has answered: nothing.</summary>
     public static Members Unread { get; } = new(new Dictionary<string, MemberRecord>(), -1);
 
@@ -55,10 +58,14 @@ internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records
 
     /// <summary>Of these entries the ones that can be read.</summary>
     public static Members From(IReadOnlyList<StoreEntry> entries) => new(
-        entries.OrderBy(e => e.ModRevision).Select(e => (Name: e.Key[StoreKeys.Members.Length..], Record: MemberRecord.FromJson(e.Value)))
+        entries.Where(e => e.Key != StoreKeys.Inherited).OrderBy(e => e.ModRevision)
+            .Select(e => (Name: e.Key[StoreKeys.Members.Length..], Record: MemberRecord.FromJson(e.Value)))
             .Where(m => m.Record is not null)
             .ToDictionary(m => m.Name, m => m.Record!, StringComparer.Ordinal),
-        entries.Select(e => e.ModRevision).DefaultIfEmpty().Max());
+        entries.Select(e => e.ModRevision).DefaultIfEmpty().Max())
+    {
+        Inherited = InheritedOptions.FromJson(entries.FirstOrDefault(e => e.Key == StoreKeys.Inherited)?.Value),
+    };
 
     /// <summary>All but these.</summary>
     internal Members Without(IEnumerable<string> names) =>

@@ -18,6 +18,7 @@ internal static class MemberOverlay
     /// <summary>The same with the records that <see cref="MemberRule"/> refuses: to see what is wrong with them.</summary>
     internal static ClusterConfig ApplyUnchecked(ClusterConfig file, Members members)
     {
+        file = members.Inherited?.ApplyTo(file) ?? file;
         if (members.Records.Count == 0)
         {
             return file;
@@ -58,6 +59,12 @@ internal static class MemberOverlay
         FailureDomain = record.FailureDomain ?? node.FailureDomain,
         Weight = record.Weight ?? node.Weight,
         NoFailover = record.NoFailover ?? node.NoFailover,
+        NoSync = record.NoSync ?? node.NoSync,
+        SyncPriority = record.SyncPriority ?? node.SyncPriority,
+        ReplicateFrom = [.. record.ReplicateFrom ?? node.ReplicateFrom],
+        CloneFrom = record.CloneFrom ?? node.CloneFrom,
+        NoLoadBalance = record.NoLoadBalance ?? node.NoLoadBalance,
+        Tags = [.. record.Tags ?? node.Tags],
     };
 
     /// <summary>A pooler whose keeper is the agent of its node goes with that agent's address.</summary>

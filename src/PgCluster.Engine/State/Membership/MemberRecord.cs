@@ -36,6 +36,24 @@ internal sealed record MemberRecord
     /// <summary>True when the node must never be promoted.</summary>
     public bool? NoFailover { get; init; }
 
+    /// <summary>See <see cref="Configuration.NodeConfig.NoSync"/>.</summary>
+    public bool? NoSync { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.SyncPriority"/>.</summary>
+    public int? SyncPriority { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.ReplicateFrom"/>.</summary>
+    public IReadOnlyList<string>? ReplicateFrom { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.CloneFrom"/>.</summary>
+    public bool? CloneFrom { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.NoLoadBalance"/>.</summary>
+    public bool? NoLoadBalance { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.Tags"/>.</summary>
+    public IReadOnlyList<string>? Tags { get; init; }
+
     /// <summary>True when the node was removed from the cluster, whatever a file says.</summary>
     public bool Removed { get; init; }
 

@@ -63,7 +63,10 @@ internal static class MemberRule
         ?? (record.DataDirectory?.StartsWith('/') == false ? "its data_directory is not an absolute path" : null)
         ?? Check("data_directory", ConfigKinds.Text, record.DataDirectory)
         ?? Check("log_file", ConfigKinds.Text, record.LogFile)
-        ?? Check("failure_domain", ConfigKinds.Text, record.FailureDomain?.Trim());
+        ?? Check("failure_domain", ConfigKinds.Text, record.FailureDomain?.Trim())
+        ?? (record.SyncPriority < 0 ? "its sync_priority is negative" : null)
+        ?? record.ReplicateFrom?.Select(node => Check("replicate_from", ConfigKinds.Name, node ?? "")).FirstOrDefault(m => m is not null)
+        ?? record.Tags?.Select(tag => Check("tag", ConfigKinds.Text, tag ?? "\0")).FirstOrDefault(m => m is not null);
 
     private static string? Check<T>(string option, ConfigKind<T> kind, string? text) =>
         text is not null && kind.Parse(text, null).Expected is { } expected ? $"its {option} is not {expected}" : null;

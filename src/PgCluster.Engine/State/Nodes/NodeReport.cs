@@ -37,6 +37,9 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// </summary>
     public bool? RecordsAreOutdated { get; init; }
 
+    /// <summary>True when the agent has finished its part in a release of the cluster; otherwise null.</summary>
+    public bool? IsReleased { get; init; }
+
     /// <summary>The job that runs on the node; null when there is none, and from an older agent.</summary>
     public NodeJob? Job { get; init; }
 
@@ -51,7 +54,7 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
 
     /// <summary>The report about the external manager, whichever it is; null when there is none.</summary>
     [JsonIgnore]
-    public IManagerReport? Manager => Pacemaker;
+    public IManagerReport? Manager { get => field ?? Pacemaker; init; }
 
     /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.NodeReport);

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace PgCluster.Engine.State;
 
 /// <summary>What a data directory holds.</summary>
@@ -76,6 +78,13 @@ internal sealed partial record PostgresStatus
 
     /// <summary>recovery_min_apply_delay in milliseconds.</summary>
     public int ApplyDelayMs { get; init; }
+
+    /// <summary>
+    /// True for a delayed standby that has lost its connection. PostgreSQL reconnects only when it has replayed the WAL that it has, which
+    /// takes up to the delay.
+    /// </summary>
+    [JsonIgnore]
+    public bool IsReplayingDelayed => this is { State: NodeState.NotStreaming, ApplyDelayMs: > 0 } && ReplayLsn < Lsn;
 
     /// <summary>server_version; from PG_VERSION when down.</summary>
     public string? ServerVersion { get; init; }

@@ -75,4 +75,7 @@ internal sealed record PoolerConsoleState(IReadOnlyList<PoolerDatabase> Database
 
     /// <summary>The databases with a replication client, which keeps its server connection during a pause.</summary>
     public IReadOnlyList<string> Replicating { get; init; } = [];
+
+    /// <summary>The read-only entries, which follow a standby.</summary>
+    public IReadOnlyList<PoolerDatabase> Readers { get; init; } = [];
 }

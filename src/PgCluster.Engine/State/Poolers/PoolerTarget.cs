@@ -7,6 +7,9 @@ namespace PgCluster.Engine.State;
 /// <param name="InsteadOf">A database on that server that the pooler must no longer point to; null for none.</param>
 internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = null, string? InsteadOf = null)
 {
+    /// <summary>The standby that the read-only entries point to; null for <see cref="Address"/>.</summary>
+    public PrimaryAddress? Reader { get; init; }
+
     /// <summary>host:port, followed by the database if it is not the configured one.</summary>
     public override string ToString() => Address.ToHostAndPort() + (Database is null ? "" : "/" + Database);
 

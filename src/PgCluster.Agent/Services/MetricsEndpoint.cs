@@ -10,15 +10,11 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>
-/// What load balancers and monitoring ask over HTTP: 200 when the answer is yes, 503 when it is no, the state as JSON either way.
-/// GET, HEAD and OPTIONS, as HAProxy's checks use them.
-/// </summary>
-internal sealed class NodeEndpoints(
+/// <summary>The metrics of an agent, in the text format of Prometheus.</summary>
+internal sealed class MetricsEndpoint(
     AgentLoop node, IReadOnlyList<ControlledPooler> poolers, LagMeter meter, HealthGauges gauges, CheckGauges checks,
     string cluster, string name, string? configFile)
 {
-    private static readonly string[] Methods = ["GET", "HEAD", "OPTIONS"];
     private readonly double _configHash = HashOf(configFile);
 
     /// <summary>As the agent judges it: a server of another cluster is no primary and no replica of this one.</summary>
@@ -28,10 +24,7 @@ internal sealed class NodeEndpoints(
 
     public void Map(IEndpointRouteBuilder routes)
     {
-        Answer(routes, "/health", s => s.State is NodeState.Running or NodeState.NotStreaming);
-        Answer(routes, "/primary", s => s is { Role: NodeRole.Primary, State: NodeState.Running });
-        Answer(routes, "/replica", s => s.Role == NodeRole.Standby && End.Serves(s) && !node.IsSuspended, "lag");
-        routes.MapMethods("/metrics", Methods, async context =>
+        routes.MapMethods("/metrics", HealthEndpoints.Methods, async context =>
         {
             context.Response.ContentType = PrometheusText.ContentType;
             await context.Response.WriteAsync(Metrics(), context.RequestAborted);
@@ -60,30 +53,6 @@ internal sealed class NodeEndpoints(
 
         return value;
     }
-
-    /// <summary>
-    /// Answers by the server's state; where the path has a parameter for it, also by its lag: every limit given has to hold.
-    /// </summary>
-    private void Answer(IEndpointRouteBuilder routes, string path, Func<PostgresStatus, bool> yes, string? lag = null) =>
-        routes.MapMethods(path, Methods, async context =>
-        {
-            var asked = lag is null
-                ? []
-                : context.Request.Query[lag].Select(text => (Text: text ?? "", Limit: LagLimit.TryParse(text ?? ""))).ToArray();
-            if (asked.FirstOrDefault(a => a.Limit is null).Text is { } bad)
-            {
-                context.Response.StatusCode = StatusCodes.Status400BadRequest;
-                context.Response.ContentType = "text/plain; charset=utf-8";
-                await context.Response.WriteAsync($"invalid lag limit {lag}={bad}; expected {LagLimit.Expected}\n", context.RequestAborted);
-                return;
-            }
-
-            var report = Report;
-            var holds = report?.Postgres is { } status && yes(status) && asked.All(a => a.Limit!.Holds(status, End));
-            context.Response.StatusCode = holds ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-            context.Response.ContentType = "application/json";
-            await context.Response.WriteAsync(report?.ToJson() ?? "{}", context.RequestAborted);
-        });
 
     private string Metrics()
     {

@@ -1,0 +1,46 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.PgBouncer;
+
+/// <summary>
+/// Divides the database entries of a template: those that follow the primary, those that follow a standby, and those that point to a
+/// fixed server. Only the first are paused and verified.
+/// </summary>
+internal sealed class PoolerEntries
+{
+    /// <summary>Stand for the primary and for the standby, in a template that is rendered for inspection.</summary>
+    public static readonly PoolerTarget Markers = new(new("primary.invalid", 1)) { Reader = new("standby.invalid", 2) };
+
+    private const string Wildcard = "*";
+
+    private readonly Dictionary<string, string?> _hosts = new(StringComparer.Ordinal);
+
+    /// <param name="file">The template, rendered with <see cref="Markers"/>; null to treat every entry as the primary's.</param>
+    public PoolerEntries(PgBouncerFile? file)
+    {
+        foreach (var entry in file?.Entries.Where(entry => entry.Section == "databases") ?? [])
+        {
+            _hosts[entry.Name] = entry.Parameter("host");
+        }
+    }
+
+    /// <summary>
+    /// True when a pause must not be global. That is not possible if the wildcard follows the primary, because only a global pause holds
+    /// the clients of a database that does not exist yet.
+    /// </summary>
+    public bool PausesSeparately =>
+        _hosts.Keys.Any(name => !FollowsPrimary(name)) && _hosts.GetValueOrDefault(Wildcard) != Markers.Address.Host;
+
+    public bool HasReaders => _hosts.ContainsValue(Markers.Reader!.Host);
+
+    /// <summary>Also true for a database that the template does not have: unknown clients are better paused than disconnected.</summary>
+    public bool FollowsPrimary(string database) => !TryFind(database, out var host) || host == Markers.Address.Host;
+
+    public bool FollowsStandby(string database) => TryFind(database, out var host) && host == Markers.Reader!.Host;
+
+    private bool TryFind(string database, out string? host)
+    {
+        host = null;
+        return database != PoolerDatabase.ConsoleName && (_hosts.TryGetValue(database, out host) || _hosts.TryGetValue(Wildcard, out host));
+    }
+}

@@ -1,0 +1,26 @@
+using System.CommandLine;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary><c>pgcluster release</c>.</summary>
+internal static class ReleaseCommand
+{
+    public static Command Create()
+    {
+        var command = new Command(
+            "release", "Ends the management of the cluster without a restart, so that another manager can take it over.")
+        {
+            OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes,
+        };
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var request = new ReleaseRequest { Why = parsed.GetRequiredValue(OperationCommand.Why), Actor = Caller.Name };
+            return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
+            {
+                Question = $"Release cluster {cluster.Name}, which then has no automatic failover?",
+            }.RunAsync(cancellationToken);
+        });
+        return command;
+    }
+}

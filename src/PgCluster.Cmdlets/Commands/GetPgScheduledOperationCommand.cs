@@ -1,0 +1,20 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Returns the failovers and restarts that are scheduled.</summary>
+[Cmdlet(VerbsCommon.Get, "PgScheduledOperation")]
+[OutputType(typeof(ScheduledOperation))]
+public sealed class GetPgScheduledOperationCommand : ClusterCmdlet
+{
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        pipeline.Verbose($"Reading the scheduled operations of cluster '{Session.Cluster}'.");
+        foreach (var operation in await Cluster.GetScheduleAsync(cancellationToken))
+        {
+            await pipeline.WriteAsync(operation);
+        }
+    }
+}

@@ -1,0 +1,18 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Releases a cluster without a restart, so that Patroni or another manager can take it over.</summary>
+[Cmdlet(VerbsLifecycle.Unregister, "PgCluster", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
+[OutputType(typeof(OperationReport), typeof(PlanStep))]
+public sealed class UnregisterPgClusterCommand : MembershipCmdlet
+{
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var operation = await Cluster.PrepareAsync(new ReleaseRequest { Why = Reason, Actor = Caller.Name }, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Release cluster '{operation.Plan.Cluster}', which then has no automatic failover")
+            .RunAsync(cancellationToken);
+    }
+}
