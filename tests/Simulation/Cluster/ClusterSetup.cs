@@ -13,7 +13,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
 
     /// <summary>True when an automatic failover leaves a primary and as many standbys as its commits wait for.</summary>
     public bool CanSpareNode => Config.Failover.Mode == FailoverMode.Automatic
-        && Config.Nodes.Count(n => !n.NoFailover || Config.Synchronous.Mode == SynchronousMode.Manual) - 2 >= Config.Synchronous.Standbys;
+        && Config.Nodes.Count(n => Config.Synchronous.Mode == SynchronousMode.Manual ? !n.Cascades : n.MayBeSynchronous) - 2
+        >= Config.Synchronous.Standbys;
 
     /// <summary>Poolers are on the first two nodes.</summary>
     public static ClusterSetup Of(int nodes, SynchronousConfig synchronous, string manualList = "", FailoverConfig? failover = null)
@@ -34,10 +35,18 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         var method = dice.Chance(0.3) ? SynchronousMethod.First : SynchronousMethod.Any;
         var list = mode != SynchronousMode.Manual || dice.Chance(0.15) ? ""
             : dice.Pick($"ANY {standbys} ({{0}})", $"FIRST {standbys} ({{0}})", $"ANY {standbys} (*)");
+        var cascading = count > standbys + 1 && dice.Chance(0.3) ? $"pg{count}" : null;
+        ConfigList<string> upstreams = count > 3 && dice.Chance(0.4) ? ["pg2", "pg3"] : [dice.Pick("pg1", "pg2", "pg2", "pg2")];
         var plain = Of(count, new() { Mode = mode, Standbys = standbys, Method = method }).Config;
         var config = plain with
         {
-            Nodes = [.. plain.Nodes.Select(n => n with { Weight = dice.Between(0, 1), NoFailover = n.Name == barred })],
+            Nodes =
+            [
+                .. plain.Nodes.Select(n => n with
+                {
+                    Weight = dice.Between(0, 1), NoFailover = n.Name == barred, ReplicateFrom = n.Name == cascading ? upstreams : [],
+                }),
+            ],
             Poolers = [.. dice.Shuffle(plain.Nodes).Take(2).Select(PoolerOn)],
             Leader = new()
             {
@@ -59,7 +68,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     public string ListOf(NodeConfig node) => ListOnPrimaryOnly && node != Config.Nodes[0]
         ? ""
         : ManualList.Replace(
-            "{0}", string.Join(", ", Config.Nodes.Where(n => n != node).Select(n => n.Name.ToUpperInvariant())), StringComparison.Ordinal);
+            "{0}", string.Join(", ", Config.Nodes.Where(n => n != node && !n.Cascades).Select(n => n.Name.ToUpperInvariant())),
+            StringComparison.Ordinal);
 
     public override string ToString() => string.Join(", ", ((string[])
     [
@@ -73,6 +83,7 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         Config.Leader.Failsafe ? "leader.failsafe" : "",
         Config.Leader.StandbyLease > TimeSpan.Zero ? "leader.standby_lease" : "",
         .. Config.Nodes.Where(n => n.NoFailover).Select(n => $"{n.Name} no_failover"),
+        .. Config.Nodes.Where(n => n.Cascades).Select(n => $"{n.Name} replicate_from {string.Join(' ', n.ReplicateFrom)}"),
         $"poolers on {string.Join(" and ", Config.Poolers.Select(p => p.Name))}",
         Drift > 0 ? "clocks drift" : "",
     ]).Where(part => part != ""));

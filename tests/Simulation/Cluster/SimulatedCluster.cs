@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
@@ -82,12 +83,17 @@ internal sealed class SimulatedCluster
         : Poolers.FirstOrDefault(p => p.LastServed < since) is { } unserved ? $"no commit passes the pooler on {unserved.Settings.Name}"
         : null;
 
-    /// <summary>The same, or a standby that does not stream from the primary.</summary>
-    public string? FindDamage(TimeSpan since) => FindOutage(since)
-        ?? (Primary is var primary
-            && Nodes.FirstOrDefault(n => n != primary && n.Server.Postmaster?.Receiver.Upstream != primary!.Server) is { } lost
-            ? $"{lost.Name} does not stream from {primary!.Name}"
-            : null);
+    /// <summary>The same, or a standby that does not stream from its upstream.</summary>
+    public string? FindDamage(TimeSpan since) => FindOutage(since) ?? Nodes
+        .Where(n => n != Primary && n.Server.Postmaster?.Receiver.Upstream?.Name != UpstreamOf(n))
+        .Select(n => $"{n.Name} does not stream from {UpstreamOf(n)}").FirstOrDefault();
+
+    /// <summary>A cascading standby has to use its first choice, unless the primary lists it as a synchronous standby.</summary>
+    private string UpstreamOf(Node standby) =>
+        Config.Node(standby.Name).ReplicateFrom is [var first, ..]
+        && !SynchronousList.Parse(Primary!.Server.Postmaster!.Configuration.SynchronousStandbyNames).Admits(standby.Name)
+            ? first
+            : Primary!.Name;
 
     /// <summary>Clients on the servers' own hosts, whom neither a pooler nor a partition keeps from a deposed primary.</summary>
     private void WriteDirectly()
