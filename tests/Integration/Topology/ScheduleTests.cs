@@ -1,0 +1,81 @@
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Roles;
+
+namespace PgCluster.Tests.Integration.Topology;
+
+/// <summary>Failovers and restarts that the leader runs later.</summary>
+[Collection<TopologyCluster>]
+[Trait("Run", "all")]
+public sealed class ScheduleTests(TopologyLab lab)
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    private static DateTimeOffset Soon => TimeProvider.System.GetUtcNow().AddSeconds(5);
+
+    [Fact]
+    public async Task A_scheduled_failover_is_listed_runs_at_its_time_and_is_recorded_under_its_id()
+    {
+        var nodes = await lab.ResetAsync();
+        await using var writers = await lab.StartWritersAsync(4);
+
+        var due = await AddAsync(lab.Cluster.PlanScheduleAsync(new FailoverRequest { Target = nodes[1], Why = "test" }, Soon, Token));
+
+        Assert.Equal($"failover from {nodes[0]} to {nodes[1]}", Assert.Single(await lab.Cluster.GetScheduleAsync(Token)).Description);
+        var report = await ReportOfAsync(due);
+        Assert.Equal((OperationOutcome.Succeeded, nodes[1]), (report.Outcome, report.NewPrimary));
+        Assert.True(report.StartedAt >= due.At);
+        var gap = await writers.StopAsync(Token);
+        Assert.Equal((0L, 0L), (gap.ClientErrors, gap.LostCommits));
+    }
+
+    [Fact]
+    public async Task A_scheduled_restart_runs_and_a_cancelled_one_does_not()
+    {
+        var nodes = await lab.ResetAsync();
+        var (kept, restarted) = (lab.Postmaster(nodes[1]), lab.Postmaster(nodes[2]));
+        var cancelled = await AddAsync(lab.Cluster.PlanScheduleAsync(new RestartRequest { Nodes = [nodes[1]] }, Soon, Token));
+        await lab.Cluster.CancelScheduledAsync(cancelled.Id, Token);
+
+        var due = await AddAsync(lab.Cluster.PlanScheduleAsync(new RestartRequest { Nodes = [nodes[2]] }, Soon, Token));
+
+        Assert.Equal(OperationOutcome.Succeeded, (await ReportOfAsync(due)).Outcome);
+        Assert.Equal(kept, lab.Postmaster(nodes[1]));
+        Assert.NotEqual(restarted, lab.Postmaster(nodes[2]));
+        await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.CancelScheduledAsync(due.Id, Token));
+    }
+
+    [Fact]
+    public async Task A_scheduled_failover_is_skipped_when_the_primary_has_changed_meanwhile()
+    {
+        var nodes = await lab.ResetAsync();
+        var due = await AddAsync(lab.Cluster.PlanScheduleAsync(new FailoverRequest(), Soon.AddHours(1), Token));
+        await lab.FailOverWhenReadyAsync(nodes[1]);
+
+        await lab.Cluster.ScheduleAsync(due with { At = Soon }, Token);
+
+        var report = await ReportOfAsync(due);
+        Assert.Equal((OperationOutcome.RolledBack, nodes[1]), (report.Outcome, await lab.PrimaryAsync()));
+        Assert.Contains($"{nodes[1]} has replaced {nodes[0]}", report.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_time_in_the_past_is_refused() => Assert.Contains(
+        "is in the past",
+        (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PlanScheduleAsync(new RestartRequest(), Soon.AddHours(-1), Token)))
+            .Message,
+        StringComparison.Ordinal);
+
+    private async Task<ScheduledOperation> AddAsync(Task<(ScheduledOperation Operation, IReadOnlyList<PreflightCheck> Obstacles)> planning)
+    {
+        var (operation, _) = await planning;
+        await lab.Cluster.ScheduleAsync(operation, Token);
+        return operation;
+    }
+
+    private async Task<OperationReport> ReportOfAsync(ScheduledOperation due)
+    {
+        await Poll.UntilAsync("the schedule is empty", async () => await lab.Cluster.GetScheduleAsync(Token) is [], SlotQueries.Patience);
+        return Assert.Single(await lab.Cluster.GetHistoryAsync(Token), report => report.Id == due.Id);
+    }
+}
