@@ -135,21 +135,29 @@ install_optional() {
     fi
 }
 
-# Debian starts the services of what it installs: here no Corosync and no Pacemaker is to run but those of the tests, on hosts of their own.
-install_pacemaker() {
+# Like install_optional, for packages whose services Debian would start. Only the tests are to run these servers.
+install_stopped() {
     local policy=/usr/sbin/policy-rc.d ours='' service
-    [ $# -gt 0 ] && command -v apt-get >/dev/null || return 0
+    [ $# -gt 1 ] && command -v apt-get >/dev/null && may_become_root || return 0
     if [ ! -e "$policy" ]; then
-        printf '#!/bin/sh\nexit 101\n' >"$policy"
-        chmod 755 "$policy"
+        printf '#!/bin/sh\nexit 101\n' | as_root tee "$policy" >/dev/null
+        as_root chmod 755 "$policy"
         ours=$policy
     fi
-    install_optional 'the tests with a real Pacemaker' "$@"
-    rm -f ${ours:+"$ours"}
-    for service in corosync pacemaker; do
-        case " $* " in
-            *" $service "*) systemctl disable "$service" >/dev/null 2>&1 || true ;;
+    install_optional "$@"
+    as_root rm -f ${ours:+"$ours"}
+    for service in corosync pacemaker patroni haproxy; do
+        case " ${*:2} " in
+            *" $service "*) as_root systemctl disable "$service" >/dev/null 2>&1 || true ;;
         esac
+    done
+}
+
+# Prints those of the packages that are not installed.
+uninstalled() {
+    local package
+    for package in "$@"; do
+        dpkg-query --show --showformat '${Status}' "$package" 2>/dev/null | grep -q ' installed$' || echo "$package"
     done
 }
 
@@ -183,7 +191,7 @@ need_servers() {
     # shellcheck disable=SC2046 # one word a package
     install_optional 'the tests against @grpc/grpc-js' $(missing_for_grpc)
     # shellcheck disable=SC2046 # one word a package
-    [ "$task" != test ] || install_pacemaker $(missing_for_pacemaker)
+    [ "$task" != test ] || install_stopped 'the tests with a real Pacemaker' $(missing_for_pacemaker)
 }
 
 # Only the tests that look at reports, the live view and the alert rules want these, and the quick run has none of them.
@@ -202,13 +210,12 @@ need_viewers() {
     fi
 }
 
-# The test bed of real hosts and the tests with real drivers need these, and the quick run has neither.
+# The tests on real hosts, with real drivers and with Patroni need these, and the quick run has none of them.
+# shellcheck disable=SC2046 # one word a package
 need_hosts_and_drivers() {
-    local package packages=()
-    for package in debootstrap dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg; do
-        dpkg-query --show --showformat '${Status}' "$package" 2>/dev/null | grep -q ' installed$' || packages+=("$package")
-    done
-    install_optional 'the tests on real hosts and with real drivers' "${packages[@]}"
+    install_optional 'the tests on real hosts and with real drivers' \
+        $(uninstalled debootstrap dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg)
+    install_stopped 'the tests with Patroni and HAProxy' $(uninstalled patroni python3-etcd python3-idna python3-psycopg2 haproxy)
 }
 
 # --- PowerShell ------------------------------------------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 kept=/var/cache/pgcluster-servers
 packages=(postgresql pgbouncer etcd-server etcd-client pgbackrest iproute2 procps tzdata ca-certificates openssl
-    corosync pacemaker pacemaker-cli-utils resource-agents)
+    corosync pacemaker pacemaker-cli-utils resource-agents patroni python3-etcd python3-idna python3-psycopg2 haproxy)
 
 die() {
     printf 'servers.sh: %s\n' "$*" >&2
