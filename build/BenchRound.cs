@@ -18,6 +18,7 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
         ["Handoff"] = ["--rounds", "3"],
         ["Observation"] = ["--samples", "10", "--calls", "10"],
         ["Pacemaker"] = ["--rounds", "1"],
+        ["Patroni"] = ["--rounds", "1", "--warmup", "0"],
         ["Roles"] = [],
         ["Switchover"] = ["--scale", "10", "--samples", "1", "--rounds", "1"],
         ["Unplanned"] = ["--rounds", "1", "--warmup", "2", "--contender", "ours"],
