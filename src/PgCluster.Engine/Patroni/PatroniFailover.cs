@@ -114,7 +114,9 @@ internal sealed class PatroniFailover(ClusterScope cluster, FailoverRequest requ
         }
         catch (OperationCanceledException e)
         {
-            throw new PgClusterException(Reason.StepTimeout, $"Patroni did not promote {Target.Name} within failover.migrate_timeout", e)
+            var silence = _response!.IsCompleted ? "" : "; it has not responded, and may still carry out the request";
+            throw new PgClusterException(
+                Reason.StepTimeout, $"Patroni did not promote {Target.Name} within failover.migrate_timeout{silence}", e)
             {
                 Remedy = $"check Patroni's log on {From.Name} and {Target.Name}",
                 IsUndoSafe = true,

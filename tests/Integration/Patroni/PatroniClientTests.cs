@@ -95,6 +95,27 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    public async Task A_Patroni_that_hangs_on_the_request_is_reported_and_the_clients_continue()
+    {
+        var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
+        await using var cluster = ClusterConnection.Open(lab.PatroniFile, new Dictionary<string, string>
+        {
+            ["failover.pause_timeout"] = "1s", ["failover.migrate_timeout"] = "3s", ["failover.pause_expiry"] = "8s",
+        });
+        await using var writers = await lab.StartWritersAsync();
+        var (operation, patroni) = (await cluster.PrepareAsync(new FailoverRequest(), Token), lab.Process("patroni-" + primary));
+
+        var report = await operation.RunAsync(new BeforeStep("move", () => patroni.Signal(UnixSignal.Stop)), Token);
+        var (reached, gap) = (await lab.ReachedAsync(), await writers.StopAsync(Token));
+        await lab.StopAsync("patroni-" + primary, UnixSignal.Kill);
+        await lab.StartPatroniAsync(primary);
+
+        Assert.Equal((Reason.StepTimeout, primary), (report.ErrorReason, reached));
+        Assert.Contains("may still carry out the request", report.Error, StringComparison.Ordinal);
+        Assert.Equal((0L, 0L), (gap.ClientErrors, gap.LostCommits));
+    }
+
+    [Fact]
     public async Task A_URL_is_enough_to_see_the_nodes_and_a_failover_says_what_it_lacks()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);

@@ -88,6 +88,8 @@ public abstract class PatroniSite : IAsyncDisposable, IPlaygroundLauncher
         }
     }
 
+    internal ProcessIdentity Process(string name) => _processes[name];
+
     internal ProcessIdentity Postmaster(string node) => DataDirectoryProcesses.FindPostmaster(Paths.Data(node))!.Value;
 
     internal Task<WriteGapMeter> StartWritersAsync() => WriteGapMeter.StartAsync(

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Roles;
@@ -57,6 +58,29 @@ public sealed class ScheduleTests(TopologyLab lab)
         var report = await ReportOfAsync(due);
         Assert.Equal((OperationOutcome.RolledBack, nodes[1]), (report.Outcome, await lab.PrimaryAsync()));
         Assert.Contains($"{nodes[1]} has replaced {nodes[0]}", report.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_command_line_schedules_lists_and_cancels()
+    {
+        await lab.ResetAsync();
+
+        var added = JsonElement.Parse(await RunAsync("restart", "--pending", "--at", "2099-03-01T02:00+01:00", "--yes", "--json"))[0];
+        var id = added.GetProperty("id").GetString()!;
+
+        await RunAsync("schedule", "cancel", id, "--dry-run");
+        Assert.StartsWith($"{id}  2099-03-01 01:00:00Z  restart of all nodes, if", await RunAsync("schedule"), StringComparison.Ordinal);
+        await RunAsync("schedule", "cancel", id);
+        Assert.Empty(await lab.Cluster.GetScheduleAsync(Token));
+
+        async Task<string> RunAsync(params string[] arguments)
+        {
+            using var command = lab.StartCommandLine(arguments);
+            var (output, errors) = (command.StandardOutput.ReadToEndAsync(Token), command.StandardError.ReadToEndAsync(Token));
+            await command.WaitForExitAsync(Token);
+            Assert.True(command.ExitCode == 0, await errors);
+            return await output;
+        }
     }
 
     [Fact]
