@@ -12,7 +12,9 @@ internal static class FaultFloor
     public static TimeSpan Of(Fault fault, FaultOptions options)
     {
         var ttl = Setting("leader.ttl") ?? new LeaderConfig().Ttl;
-        var standbys = Setting("leader.standby_lease") is { Ticks: > 0 } length ? new StandbyLeaseTiming(length) : null;
+        var standbys = (Setting("leader.standby_lease") ?? NewClusterDefaults.Leader.StandbyLease) is { Ticks: > 0 } length
+            ? new StandbyLeaseTiming(length)
+            : null;
         var hold = fault.Freezes ? options.Freeze : options.Hold;
         return fault.Name switch
         {
@@ -24,7 +26,7 @@ internal static class FaultFloor
             "server-hang" => Setting("health.failover_timeout") ?? new HealthConfig().FailoverTimeout,
             "both-kill" or "election-agent" => TimeSpan.FromSeconds(options.Cluster.AgentRestartDelay),
             "pooler-kill" => TimeSpan.FromSeconds(options.RestartDelay),
-            "etcd-all" when options.Settings.GetValueOrDefault("leader.failsafe") == "true" => TimeSpan.Zero,
+            "etcd-all" when options.Settings.GetValueOrDefault("leader.failsafe") != "false" => TimeSpan.Zero,
             _ => fault.StopsWrites ? hold : TimeSpan.Zero,
         };
 

@@ -1,4 +1,5 @@
 using PgCluster.Bench.Hosts;
+using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Bench.Faults;
 
@@ -51,7 +52,7 @@ internal sealed record FaultOptions
     public double RestartDelay { get; init; } = 1;
     public int DiskMegabytes { get; init; } = 1536;
     public string? Agent { get; init; }
-    public IReadOnlyDictionary<string, string> Settings { get; init; } = HostedClusterOptions.OfNewCluster;
+    public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
     public bool Json { get; init; }
     public string? Markdown { get; init; }
     public string Keep { get; init; } = "fault-logs";
@@ -62,7 +63,7 @@ internal sealed record FaultOptions
         new() { Agent = Agent, RestartDelay = RestartDelay, DiskMegabytes = DiskMegabytes, Settings = Settings };
 
     /// <summary>synchronous.mode of the cluster.</summary>
-    public string Mode => Settings.GetValueOrDefault(ModeOption, AllModes[0]);
+    public string Mode => Settings.GetValueOrDefault(ModeOption, NewClusterDefaults.Synchronous.Mode.ToString().ToLowerInvariant());
 
     /// <summary>The options of each run: one for each of <see cref="Modes"/>.</summary>
     public IEnumerable<FaultOptions> Runs =>

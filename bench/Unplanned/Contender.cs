@@ -1,4 +1,5 @@
 using PgCluster.Bench.Hosts;
+using PgCluster.Engine.Configuration;
 using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Bench.Unplanned;
@@ -15,8 +16,8 @@ internal sealed record Contender(
 {
     public static IReadOnlyList<Contender> All(UnplannedOptions options) =>
     [
-        Ours("ours", "PgCluster, new cluster", 1.5, new(HostedClusterOptions.OfNewCluster), options),
-        Ours("ours-ttl", "PgCluster, no standby lease", 10, [], options),
+        Ours("ours", "PgCluster, new cluster", NewClusterDefaults.Leader.StandbyLease.TotalSeconds, [], options),
+        Ours("ours-ttl", "PgCluster, no standby lease", 10, new() { ["leader.standby_lease"] = "0s" }, options),
         Patroni("patroni", "Patroni, defaults", PatroniSettings.Defaults),
         Patroni("patroni-small", "Patroni, smallest settings", PatroniSettings.Smallest),
     ];
@@ -24,7 +25,7 @@ internal sealed record Contender(
     private static Contender Ours(string name, string title, double lease, Dictionary<string, string> settings, UnplannedOptions options) =>
         new(
             name, title,
-            settings.Count == 0 ? "leader.ttl = 10s" : string.Join(", ", settings.Select(setting => $"{setting.Key} = {setting.Value}")),
+            settings.Count == 0 ? "as shipped" : string.Join(", ", settings.Select(setting => $"{setting.Key} = {setting.Value}")),
             lease, IsOurs: true,
             network =>
                 new HostCluster(network, EtcdLayout.Shared, new HostedClusterOptions { Agent = options.Agent, Settings = settings }));

@@ -93,8 +93,8 @@ internal sealed class PatroniCluster(HostNetwork network, PatroniSettings settin
         {
             var file = Path.Combine(host.Disk, "patroni.yml");
             Write(file, PatroniFiles.Node(
-                Network.Name, host, etcd, Programs.PostgresBin, Paths.Sockets, PlaygroundFiles.PostgresConf(state, Paths, server), script,
-                settings));
+                Network.Name, host, etcd, Programs.PostgresBin, Paths.Sockets,
+                PlaygroundFiles.PostgresConf(state, Paths, server, SynchronousMode.Manual), script, settings));
             Add("patroni-" + host.Name, host, PatroniPrograms.Patroni, [file], PlaygroundRun.CleanEnvironment(host.Disk));
         }
 

@@ -47,6 +47,7 @@ internal static class PatroniFiles
               initdb:
               - encoding: UTF8
               - locale: C.UTF-8
+              - data-checksums
               post_init: /bin/sh {{script}}
             postgresql:
               listen: {{host.Address}}:5432

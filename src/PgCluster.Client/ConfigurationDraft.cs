@@ -71,30 +71,8 @@ internal sealed record ConfigurationDraft
                 .ToDictionary(e => (string)e.Key, e => (string?)e.Value ?? "", StringComparer.Ordinal),
         };
         var loaded = ConfigBinder.Bind(sources);
-        var config = loaded.Config;
-
-        // The option's default is manual, which existing files rely on. A new cluster gets quorum commit where it can have it.
-        if (IsDefault("synchronous.mode") && config.Manager.Has(ManagerCapability.ReplicationControl)
-            && Math.Min(nodes.Length, config.Roles.Voters) > config.Synchronous.Standbys)
-        {
-            config = config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Availability } };
-        }
-
-        if (config.Manager.Has(ManagerCapability.ServerControl))
-        {
-            config = config with
-            {
-                Leader = config.Leader with
-                {
-                    Failsafe = (IsDefault("leader.failsafe") ? LeaderConfig.OfNewCluster : config.Leader).Failsafe,
-                    StandbyLease = (IsDefault("leader.standby_lease") ? LeaderConfig.OfNewCluster : config.Leader).StandbyLease,
-                },
-            };
-        }
-
+        var config = NewClusterDefaults.ApplyTo(loaded.Config, option => loaded.Origins[option].Source != ConfigSource.Default);
         return ConfigRenderer.Render(config, comments: true);
-
-        bool IsDefault(string option) => loaded.Origins[option].Source == ConfigSource.Default;
     }
 
     private static string Address(string host, int port) => TomlText.Quote(new HostPort(host, port).ToString());

@@ -5,6 +5,8 @@ namespace PgCluster.Playground;
 /// <summary>What a member of etcd is started with.</summary>
 internal static class EtcdArguments
 {
+    internal static IEnumerable<string> Shipped => NewClusterDefaults.Etcd.Select(option => $"--{option.Flag}={option.Value}");
+
     /// <param name="member">The one to start.</param>
     /// <param name="dataDirectory">Its data directory.</param>
     /// <param name="token">Tells this cluster from every other.</param>
@@ -25,10 +27,7 @@ internal static class EtcdArguments
             "--initial-cluster", string.Join(',', members.Select(other => $"{other.Name}={Peer(other)}")),
             "--initial-cluster-token", token,
             "--initial-cluster-state", "new",
-            // Every beat of the leader is a revision: left alone, a playground would fill its store in two weeks.
-            "--auto-compaction-retention", "1h",
-            // The default only since etcd 3.5. Without it, a member that returns from a partition forces an election.
-            "--pre-vote",
+            .. Shipped,
             "--logger", "zap",
             "--log-level", "warn",
             .. Certificates("--"),

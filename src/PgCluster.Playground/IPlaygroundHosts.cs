@@ -10,8 +10,8 @@ internal interface IPlaygroundHosts
 
     TimeSpan ReadyTimeout { get; }
 
-    /// <summary>The lines of postgresql.conf that say when a silent standby counts as lost.</summary>
-    string[] Timeouts { get; }
+    /// <summary>The lines of postgresql.conf that the manager needs in addition to those of a new cluster.</summary>
+    string[] ServerSettings { get; }
 
     /// <summary>The hosts that a manager needs; null when all processes run on loopback.</summary>
     static IPlaygroundHosts? For(ClusterManager manager) => manager switch

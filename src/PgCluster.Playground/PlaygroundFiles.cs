@@ -14,46 +14,35 @@ internal static class PlaygroundFiles
     internal const string AppUser = "app";
     internal const string AppDatabase = "app";
 
-    internal static string PostgresConf(PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Server server) => Lines([
+    /// <param name="mode">In every mode but manual, the leader writes synchronous_standby_names.</param>
+    internal static string PostgresConf(
+        PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Server server, SynchronousMode mode) => Lines([
         "# Written by the playground. Settings that change in a failover are in postgresql.auto.conf.",
         $"cluster_name = '{state.Name}/{server.Name}'",
         $"listen_addresses = '{server.Host}'",
         $"port = {server.Port}",
         $"unix_socket_directories = '{QuoteConf(paths.Sockets)}'",
-        "max_connections = 200",
+        "log_line_prefix = '%m [%p] %q%u@%d '",
+        "lc_messages = 'C'",
+        "",
+        "# The settings of every new cluster.",
+        .. NewClusterDefaults.Postgres(state.Servers.Count),
+        .. mode == SynchronousMode.Manual ? [SynchronousSetting(state, server)] : Array.Empty<string>(),
+        .. state.Backup ? ["archive_mode = on"] : Array.Empty<string>(),
+        .. IPlaygroundHosts.For(state.Manager)?.ServerSettings ?? [],
+        "",
+        "# All servers share one machine.",
         "shared_buffers = 32MB",
+        "max_wal_size = 512MB",
+        "",
+        "# Leave room for load generators that bypass the poolers.",
+        "max_connections = 200",
         "",
         "# Keep shared memory segments in the data directory, so that a killed server leaves none in /dev/shm.",
-        "dynamic_shared_memory_type = mmap",
-        "",
-        "# Commits are durable, so that measurements reflect a production server.",
-        "fsync = on",
-        "synchronous_commit = on",
-        $"synchronous_standby_names = '{QuoteConf(SynchronousStandbys(state, server.Name))}'",
-        "wal_level = replica",
-        "wal_log_hints = on",
-        "hot_standby = on",
-        "max_wal_senders = 10",
-        "max_replication_slots = 20",
-        "wal_keep_size = 256MB",
-        "max_wal_size = 512MB",
-        .. state.Backup ? ["archive_mode = on"] : Array.Empty<string>(),
-        "",
-        "# A standby reconnects to its primary after 0.2 s instead of 5 s, because synchronous commits wait for it.",
-        "wal_retrieve_retry_interval = 200ms",
-        .. Timeouts(state.Manager),
-        "",
-        "logging_collector = off",
-        "log_destination = stderr",
-        "log_line_prefix = '%m [%p] %q%u@%d '",
-        "lc_messages = 'C'"]);
+        "dynamic_shared_memory_type = mmap"]);
 
-    /// <summary>When a standby that is silent counts as gone.</summary>
-    private static string[] Timeouts(ClusterManager manager) => IPlaygroundHosts.For(manager)?.Timeouts
-        ?? [
-            "wal_sender_timeout = 10s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 5", "tcp_keepalives_interval = 1",
-            "tcp_keepalives_count = 3"
-        ];
+    internal static string SynchronousSetting(PlaygroundState state, PlaygroundState.Server server) =>
+        $"synchronous_standby_names = '{QuoteConf(SynchronousStandbys(state, server.Name))}'";
 
     /// <summary>
     /// The others, so that every node has its list ready for when it becomes the primary; empty when nobody waits, and where Pacemaker's
@@ -72,10 +61,9 @@ internal static class PlaygroundFiles
     /// </summary>
     /// <param name="state">The playground.</param>
     /// <param name="paths">Where the playground's files are.</param>
-    /// <param name="leaderTtl">leader.ttl: how long it takes until somebody else leads when a host is gone without a word.</param>
     /// <param name="version">PgBouncer's version; empty for a template that every version accepts.</param>
     internal static string PoolerTemplate(
-        PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, TimeSpan leaderTtl, string version = "") => Lines([
+        PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, ClusterConfig config, string version = "") => Lines([
         "; Generated from pgbouncer.ini.template. Edit the template, not pgbouncer.ini.",
         "[databases]",
         $"{AppDatabase} = host={{{{.Host}}}} port={{{{.Port}}}} dbname={{{{.Database}}}}",
@@ -89,22 +77,11 @@ internal static class PlaygroundFiles
         $"auth_type = {PlaygroundAccess.Method(state)}",
         $"auth_file = {paths.UserList}",
         "admin_users = postgres, pgbouncer",
-        "pool_mode = transaction",
+        "; A shell allows fewer open files than the service on a host.",
         "max_client_conn = 1000",
-        "; If the server is lost, only clients that hold one of these connections get an error. The others keep waiting.",
-        "default_pool_size = 10",
-        "ignore_startup_parameters = extra_float_digits",
         "",
-        "; The delay before PgBouncer retries a failed server login, even after it is repointed. The default is 15 s.",
-        "; With 0, PgBouncer would retry in a busy loop.",
-        "server_login_retry = 0.1",
-        "; Close connections to an unreachable host after three quarters of leader.ttl instead of 15 min,",
-        "; so that no dead connection is left when a new primary is promoted.",
-        string.Create(CultureInfo.InvariantCulture, $"tcp_user_timeout = {leaderTtl.TotalMilliseconds * 0.75:0}"),
-        .. ProductionTemplate.Keepalives(leaderTtl),
-        .. ProductionTemplate.PreparedStatements(version),
-        "log_connections = 0",
-        "log_disconnections = 0"]);
+        "; The settings of every new cluster.",
+        .. ProductionTemplate.Pooling(config, version)]);
 
     internal static string Render(string template, PlaygroundState.Server primary) => template
         .Replace("{{.Host}}", primary.Host, StringComparison.Ordinal)
@@ -113,7 +90,14 @@ internal static class PlaygroundFiles
 
     internal static string ClusterToml(
         PlaygroundState state, PlaygroundPaths paths, PlaygroundPrograms programs, IReadOnlyDictionary<string, string> settings) =>
-        ConfigRenderer.Render(With(settings, Cluster(state, paths, programs)), comments: true);
+        ConfigRenderer.Render(NewCluster(state, paths, programs, settings), comments: true);
+
+    /// <summary>The playground with the settings of a new cluster, except for the options in <paramref name="settings"/>.</summary>
+    internal static ClusterConfig NewCluster(
+        PlaygroundState state, PlaygroundPaths paths, PlaygroundPrograms programs, IReadOnlyDictionary<string, string> settings) =>
+        NewClusterDefaults.ApplyTo(
+            With(settings, Cluster(state, paths, programs)),
+            option => settings.ContainsKey(option) || (option == NewClusterDefaults.SynchronousModeOption && !state.Synchronous));
 
     /// <summary>A configuration with these options changed.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>

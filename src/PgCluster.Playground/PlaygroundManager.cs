@@ -161,11 +161,11 @@ internal sealed class PlaygroundManager
         await StartEtcdAsync(run, cancellationToken);
 
         progress.Report("Creating the data directories");
-        await MakeServersAsync(run, progress, cancellationToken);
+        var config = PlaygroundFiles.NewCluster(run.State, run.Paths, run.Programs, settings);
+        await MakeServersAsync(run, launcher.StartsAgents ? config.Synchronous.Mode : SynchronousMode.Manual, progress, cancellationToken);
 
         progress.Report("Starting the poolers");
-        var config = PlaygroundFiles.With(settings, new ClusterConfig { Name = run.State.Name });
-        await StartPoolersAsync(run, config.Leader.Ttl, cancellationToken);
+        await StartPoolersAsync(run, config, cancellationToken);
 
         run.Write(run.Paths.Config, PlaygroundFiles.ClusterToml(run.State, run.Paths, run.Programs, settings));
         progress.Report("Waiting for etcd");
@@ -270,7 +270,7 @@ internal sealed class PlaygroundManager
         return null;
     }
 
-    private async Task MakeServersAsync(PlaygroundRun run, Steps progress, CancellationToken cancellationToken)
+    private async Task MakeServersAsync(PlaygroundRun run, SynchronousMode mode, Steps progress, CancellationToken cancellationToken)
     {
         var template = new ServerTemplate(_home, run.Programs, _time);
         var source = await template.GetAsync(progress, cancellationToken);
@@ -285,11 +285,16 @@ internal sealed class PlaygroundManager
         await Task.WhenAll(
             run.State.Servers.Skip(1).Select(server => template.CopyAsync(origin, run.Paths.Data(server.Name), cancellationToken)));
         await Task.WhenAll(run.State.Servers.Select(MakeAsync));
+        if (mode != SynchronousMode.Manual)
+        {
+            // The leader would write this list only after the standbys have streamed for several seconds.
+            run.Write(Path.Combine(origin, ServerSettings.FileName), PlaygroundFiles.SynchronousSetting(run.State, run.Primary) + "\n");
+        }
 
         async Task MakeAsync(PlaygroundState.Server server)
         {
             var data = run.Paths.Data(server.Name);
-            run.Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(run.State, run.Paths, server));
+            run.Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(run.State, run.Paths, server, mode));
             if (server != run.Primary)
             {
                 await using (var standby = ReadyCheck.Open(run, server))
@@ -301,12 +306,12 @@ internal sealed class PlaygroundManager
         }
     }
 
-    private static async Task StartPoolersAsync(PlaygroundRun run, TimeSpan leaderTtl, CancellationToken cancellationToken)
+    private static async Task StartPoolersAsync(PlaygroundRun run, ClusterConfig config, CancellationToken cancellationToken)
     {
         var version = await run.Programs.PgBouncerVersionAsync(run.Time, cancellationToken);
         foreach (var pooler in run.State.Poolers)
         {
-            var template = PlaygroundFiles.PoolerTemplate(run.State, run.Paths, pooler, leaderTtl, version);
+            var template = PlaygroundFiles.PoolerTemplate(run.State, run.Paths, pooler, config, version);
             run.Home.Make(run.Paths.Of(pooler.Name));
             run.Write(run.Paths.PoolerTemplate(pooler.Name), template);
             run.Write(run.Paths.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, run.Primary));

@@ -31,7 +31,7 @@ internal sealed record PlaygroundOptions
     /// <summary>True for a backup repository in the playground's directory.</summary>
     public bool Backup { get; init; }
 
-    /// <summary>Options of its configuration, by path, for example leader.ttl: what they are otherwise is the product's default.</summary>
+    /// <summary>Options of its configuration, by path, for example leader.ttl. The others are those of every new cluster.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 
     /// <summary>The executable <c>pgcluster</c>, or <c>pgcluster.dll</c>; looked for beside the running program when null.</summary>

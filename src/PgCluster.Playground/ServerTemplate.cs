@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Playground;
 
@@ -9,7 +10,7 @@ namespace PgCluster.Playground;
 internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms programs, TimeProvider time)
 {
     // Counted up when what is in it changes, so that an old one is not used.
-    private const int Generation = 1;
+    private const int Generation = 2;
 
     // postgres reads one statement a line. The application's role owns its database, and with it the schema public.
     private const string Statements = """
@@ -43,7 +44,7 @@ internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms prog
         await DeleteAsync(building, cancellationToken);
         await RunAsync(
             "initdb",
-            ["-D", building, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8", "--no-sync", "--no-instructions"],
+            ["-D", building, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8", "--no-sync", .. NewClusterDefaults.Initdb],
             null, cancellationToken);
         await RunAsync("postgres", ["--single", "-D", building, "postgres"], Statements, cancellationToken);
 

@@ -94,13 +94,14 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
             Archive = new WalArchive(Paths.Of("archive"));
         }
 
-        await MakeServersAsync(home, cancellationToken);
-        WriteConfiguration();
+        var config = PlaygroundFiles.NewCluster(_state, Paths, Programs, Options.Settings);
+        await MakeServersAsync(home, config.Synchronous.Mode, cancellationToken);
+        WriteConfiguration(config);
         AddUnits();
-        Client = ClusterConnection.Open(ConfigFile, Options.Settings);
+        Client = ClusterConnection.Open(ConfigFile);
     }
 
-    private async Task MakeServersAsync(BaseDirectory home, CancellationToken cancellationToken)
+    private async Task MakeServersAsync(BaseDirectory home, SynchronousMode mode, CancellationToken cancellationToken)
     {
         var template = new ServerTemplate(home, Programs, TimeProvider.System);
         var source = await template.GetAsync(null, cancellationToken);
@@ -108,7 +109,7 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
         {
             var data = Paths.Data(server.Name);
             await template.CopyAsync(source, data, cancellationToken);
-            Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(_state, Paths, server) + Archive?.Settings);
+            Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(_state, Paths, server, mode) + Archive?.Settings);
             await File.AppendAllTextAsync(
                 Path.Combine(data, "pg_hba.conf"),
                 $"host all all {HostNetwork.Network} trust\nhost replication all {HostNetwork.Network} trust\n", cancellationToken);
@@ -132,7 +133,7 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
         }
     }
 
-    private void WriteConfiguration()
+    private void WriteConfiguration(ClusterConfig config)
     {
         using var certificates = new TestCertificates([.. Network.Hosts.Select(host => IPAddress.Parse(host.Address))]);
         var tls = new TlsConfig
@@ -141,15 +142,13 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
             CertFile = Copy(certificates.Server.CertFile!),
             KeyFile = Copy(certificates.Server.KeyFile!),
         };
-        var config = PlaygroundFiles.Cluster(_state, Paths, Programs);
-        var leaderTtl = PlaygroundFiles.With(Options.Settings, config).Leader.Ttl;
         config = config with { Tls = tls, Nodes = [.. config.Nodes.Select(node => node with { LogFile = Log("postgres-" + node.Name) })] };
         Write(ConfigFile, ConfigRenderer.Render(config, comments: true));
         PlaygroundAccess.WritePasswords(_state, Paths, Write);
         foreach (var pooler in _state.Poolers)
         {
             // The file with its process id goes with the power, as one in /run does.
-            var template = PlaygroundFiles.PoolerTemplate(_state, Paths, pooler, leaderTtl)
+            var template = PlaygroundFiles.PoolerTemplate(_state, Paths, pooler, config)
                 .Replace(Paths.PoolerPidFile(pooler.Name), Path.Combine(Paths.Sockets, "pgbouncer.pid"), StringComparison.Ordinal);
             Write(Paths.PoolerTemplate(pooler.Name), template);
             Write(Paths.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, _state.Servers[0]));
@@ -167,7 +166,7 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
     {
         foreach (var (pooler, host) in _state.Poolers.Zip(DatabaseHosts.Append(Application)))
         {
-            var environment = AgentEnvironment(host.Disk);
+            var environment = PlaygroundRun.CleanEnvironment(host.Disk);
             Add("pgbouncer-" + pooler.Name, host, Programs.PgBouncer, [Paths.PoolerConfig(pooler.Name)], environment);
             if (pooler.Node.Length > 0)
             {
@@ -181,16 +180,5 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
                 "proxy-" + pooler.Name, host, _agent.Program,
                 [.. _agent.First, "proxy", "--config-file", ConfigFile, "--pooler", pooler.Name], environment, Niceness);
         }
-    }
-
-    private Dictionary<string, string?> AgentEnvironment(string home)
-    {
-        var environment = PlaygroundRun.CleanEnvironment(home);
-        foreach (var (option, value) in Options.Settings)
-        {
-            environment["PGCLUSTER_" + option.Replace('.', '_').ToUpperInvariant()] = value;
-        }
-
-        return environment;
     }
 }

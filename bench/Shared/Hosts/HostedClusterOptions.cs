@@ -3,13 +3,6 @@ namespace PgCluster.Bench.Hosts;
 /// <summary>What a cluster on hosts is to be.</summary>
 internal sealed record HostedClusterOptions
 {
-    /// <summary>The settings of the leader lease that are written for a new cluster.</summary>
-    public static IReadOnlyDictionary<string, string> OfNewCluster { get; } = new Dictionary<string, string>
-    {
-        ["leader.failsafe"] = "true",
-        ["leader.standby_lease"] = DurationText.Format(Engine.Configuration.LeaderConfig.OfNewCluster.StandbyLease),
-    };
-
     /// <summary>The executable pgcluster; null for the one built with this.</summary>
     public string? Agent { get; init; }
 
@@ -25,6 +18,6 @@ internal sealed record HostedClusterOptions
     /// <summary>True when the servers have a <see cref="WalArchive"/>.</summary>
     public bool Archives { get; init; }
 
-    /// <summary>Options of the configuration, for example leader.ttl.</summary>
+    /// <summary>The options that differ from those of a new cluster, for example leader.ttl.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 }

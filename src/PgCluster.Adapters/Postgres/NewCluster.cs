@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
@@ -45,7 +46,7 @@ internal sealed class NewCluster
                 "initdb",
                 [
                     "--pgdata=" + Made, "--username=" + superuser, "--encoding=" + order.Encoding, "--locale=" + order.Locale,
-                    "--lc-messages=C", "--data-checksums", "--auth=reject", "--no-instructions"
+                    "--auth=reject", .. NewClusterDefaults.Initdb
                 ],
                 new Dictionary<string, string?>(), cancellationToken);
             if (statements.Length > 0)

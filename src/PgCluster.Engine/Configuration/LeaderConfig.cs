@@ -3,9 +3,6 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>The leader's lease: how soon the loss of a node is noticed.</summary>
 internal sealed record LeaderConfig
 {
-    /// <summary>The settings that are written for a new cluster. The defaults stay as existing configuration files expect them.</summary>
-    public static LeaderConfig OfNewCluster { get; } = new() { Failsafe = true, StandbyLease = TimeSpan.FromSeconds(1.5) };
-
     /// <summary>Length of the lease: how long after a leader's host is gone somebody else may take over.</summary>
     public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
 

@@ -12,39 +12,20 @@ namespace PgCluster.Engine.Rules;
 internal sealed record NewServerOrder(
     string Operation, string Locale, string Encoding, IReadOnlyList<string> Settings, IReadOnlyList<string> Access)
 {
-    private const int MinSenders = 10;
-
-    /// <summary>WAL senders and slots in addition to one for each node. A base backup uses two.</summary>
-    private const int Spare = 4;
-
     /// <summary>The request for one node of a cluster.</summary>
     public static NewServerOrder For(ClusterConfig config, NodeConfig node, string operation, string locale, string encoding) =>
         new NewServerOrder(operation, locale, encoding, SettingsOf(config, node), NewServerAccess.Of(config));
 
-    private static string[] SettingsOf(ClusterConfig config, NodeConfig node)
-    {
-        var senders = Math.Max(MinSenders, config.Nodes.Count + Spare);
-        return
-        [
-            $"port = {Text(node.Port)}",
+    private static string[] SettingsOf(ClusterConfig config, NodeConfig node) =>
+    [
+        FormattableString.Invariant($"port = {node.Port}"),
 
-            // Standbys on other hosts inherit these lines with the base backup, so this host's address would be wrong there.
-            $"listen_addresses = '{(HostPort.IsLoopback(node.Host) ? node.Host : "*")}'",
-            "wal_level = replica",
-            "hot_standby = on",
-            "wal_log_hints = on",
-            $"max_wal_senders = {Text(senders)}",
-            $"max_replication_slots = {Text(senders)}",
-
-            // With the default of 5 s, a standby may reconnect that long after its primary restarts, while commits wait for it.
-            "wal_retrieve_retry_interval = 200ms",
-            "password_encryption = 'scram-sha-256'",
-            .. QuorumCommit(config),
-            .. Tls(config),
-        ];
-
-        static string Text(int number) => number.ToString(System.Globalization.CultureInfo.InvariantCulture);
-    }
+        // Standbys on other hosts inherit these lines with the base backup, so this host's address would be wrong there.
+        $"listen_addresses = '{(HostPort.IsLoopback(node.Host) ? node.Host : "*")}'",
+        .. NewClusterDefaults.Postgres(config.Nodes.Count),
+        .. QuorumCommit(config),
+        .. Tls(config),
+    ];
 
     private static string[] Tls(ClusterConfig config) => NewServerAccess.HasTls(config)
         ? ["ssl = on", $"ssl_cert_file = {Literal(config.Tls.CertFile)}", $"ssl_key_file = {Literal(config.Tls.KeyFile)}"]

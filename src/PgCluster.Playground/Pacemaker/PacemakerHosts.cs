@@ -247,7 +247,7 @@ internal sealed class PacemakerHosts
         foreach (var pooler in State.Poolers)
         {
             // The file with its process id goes with the power, as one in /run does.
-            var template = PlaygroundFiles.PoolerTemplate(State, Paths.Cluster, pooler, config.Leader.Ttl, version)
+            var template = PlaygroundFiles.PoolerTemplate(State, Paths.Cluster, pooler, config, version)
                 .Replace(
                     Paths.Cluster.PoolerPidFile(pooler.Name), Path.Combine(Paths.Cluster.Sockets, "pgbouncer.pid"),
                     StringComparison.Ordinal);
@@ -271,8 +271,8 @@ internal sealed class PacemakerHosts
             new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = Account, WorkingDirectory = "/" },
             cancellationToken);
         await host.WriteAsync(
-            Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), Account,
-            "600", cancellationToken);
+            Path.Combine(Paths.DataDirectory, "postgresql.conf"),
+            PlaygroundFiles.PostgresConf(State, Paths.Cluster, server, SynchronousMode.Manual), Account, "600", cancellationToken);
         await host.WriteAsync(
             Path.Combine(PacemakerPaths.CorosyncDirectory, "corosync.conf"), PacemakerFiles.Corosync(State), null, "644",
             cancellationToken);

@@ -16,10 +16,13 @@ internal sealed class PacemakerPlayground : IPlaygroundHosts
     public TimeSpan ReadyTimeout => TimeSpan.FromMinutes(4);
 
     // The resource agent lets commits continue without a lost standby. Before that, Pacemaker needs 10 s to stop an isolated primary.
-    public string[] Timeouts =>
+    public string[] ServerSettings =>
         [
             "wal_sender_timeout = 20s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 14", "tcp_keepalives_interval = 2",
-            "tcp_keepalives_count = 3"
+            "tcp_keepalives_count = 3",
+
+            // The resource agent is configured without replication slots.
+            "wal_keep_size = 256MB",
         ];
 
     public void Validate(PlaygroundOptions options)

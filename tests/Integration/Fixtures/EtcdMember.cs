@@ -61,6 +61,7 @@ public sealed class EtcdMember : IAsyncDisposable
             "--initial-cluster", string.Join(',', all.Select(member => $"{member.Name}={Text(member.PeerUrl)}")),
             "--initial-cluster-token", Path.GetFileName(_directory),
             "--logger", "zap", "--log-outputs", Path.Combine(_directory, $"{Name}.log"),
+            .. PgCluster.Playground.EtcdArguments.Shipped,
             // Alone it has nobody to wait for; of three the timings are those of the real thing.
             .. all.Count == 1 ? ["--heartbeat-interval", "20", "--election-timeout", "200"] : Array.Empty<string>(),
             .. _certificates?.EtcdArguments ?? [],

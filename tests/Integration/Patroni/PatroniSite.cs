@@ -161,7 +161,7 @@ public abstract class PatroniSite : IAsyncDisposable, IPlaygroundLauncher
                 CaFile = tls.CaFile, CertFile = tls.CertFile, KeyFile = tls.KeyFile,
             },
         };
-        _run.Write(NativeFile, ConfigRenderer.Render(config, comments: false));
+        _run.Write(NativeFile, ConfigRenderer.Render(config with { Leader = NewClusterDefaults.Leader }, comments: false));
         _run.Write(PatroniFile, ConfigRenderer.Render(
             config with { Manager = ClusterManager.Patroni, Nodes = [], Etcd = new() }, comments: false));
     }

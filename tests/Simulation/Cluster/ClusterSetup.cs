@@ -51,7 +51,7 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
             Leader = new()
             {
                 Failsafe = dice.Chance(0.4),
-                StandbyLease = dice.Chance(0.6) ? LeaderConfig.OfNewCluster.StandbyLease : TimeSpan.Zero,
+                StandbyLease = dice.Chance(0.6) ? NewClusterDefaults.Leader.StandbyLease : TimeSpan.Zero,
             },
             Failover = new()
             {

@@ -10,7 +10,7 @@ internal static class DowntimeScenarios
     private static readonly TimeSpan Quickly = Seconds(3.5);
 
     private static readonly ClusterSetup NewCluster =
-        ClusterSetup.Of(3, new() { Mode = SynchronousMode.Availability }).With(LeaderConfig.OfNewCluster);
+        ClusterSetup.Of(3, new() { Mode = SynchronousMode.Availability }).With(NewClusterDefaults.Leader);
 
     public static IEnumerable<Regression> All =>
     [

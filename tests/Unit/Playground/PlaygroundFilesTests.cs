@@ -23,7 +23,7 @@ public sealed class PlaygroundFilesTests
 
     [Fact]
     public void Its_etcd_forgets_old_revisions() =>
-        Assert.Contains("--auto-compaction-retention", EtcdArguments.Of(State.Etcd, State.Etcd[0], "data", "token"));
+        Assert.Contains("--auto-compaction-retention=1h", EtcdArguments.Of(State.Etcd, State.Etcd[0], "data", "token"));
 
     [Fact]
     public void The_cluster_file_reads_back_with_everything_in_it()
@@ -85,16 +85,17 @@ public sealed class PlaygroundFilesTests
     [Fact]
     public void A_quote_in_a_path_does_not_end_a_setting()
     {
-        var conf = PlaygroundFiles.PostgresConf(State, Paths, State.Servers[1]).Split('\n');
+        var conf = PlaygroundFiles.PostgresConf(State, Paths, State.Servers[1], SynchronousMode.Manual).Split('\n');
         Assert.Contains("unix_socket_directories = '/var/tmp/it''s here/demo/s'", conf);
         Assert.Contains("port = 20020", conf);
-        Assert.Contains("fsync = on", conf);
+        Assert.DoesNotContain(conf, line => line.StartsWith("fsync", StringComparison.Ordinal));
     }
 
     [Fact]
     public void The_first_ini_leads_to_the_first_primary()
     {
-        var template = PlaygroundFiles.PoolerTemplate(State, Paths, State.Poolers[1], TimeSpan.FromSeconds(3));
+        var config = new ClusterConfig { Name = "demo", Leader = new() { Ttl = TimeSpan.FromSeconds(3) } };
+        var template = PlaygroundFiles.PoolerTemplate(State, Paths, State.Poolers[1], config);
         Assert.Contains("tcp_user_timeout = 2250\n", template, StringComparison.Ordinal);
         Assert.Contains("app = host={{.Host}} port={{.Port}} dbname={{.Database}}\n", template, StringComparison.Ordinal);
         Assert.Contains("ignore_startup_parameters = extra_float_digits\n", template, StringComparison.Ordinal);

@@ -38,13 +38,13 @@ internal sealed record ClusterBlueprint(
               user = "{AgentRole}"
               replication_user = "{AgentRole}"
               """
-            : """
+            : $"""
               replication_user = "replicator"
               authentication = "scram"
               ca_file = "tls/ca.pem"
 
               [synchronous]
-              mode = "availability"
+              mode = "{NewClusterDefaults.Synchronous.Mode.ToString().ToLowerInvariant()}"
               """;
         return $"""
             # Use the same file on the hosts (in /etc/pgcluster) and on the workstation. Relative paths start at its directory.
@@ -64,8 +64,8 @@ internal sealed record ClusterBlueprint(
             operators = ["{Operator}"]
 
             [leader]
-            failsafe = true
-            standby_lease = "{DurationText.Format(LeaderConfig.OfNewCluster.StandbyLease)}"
+            failsafe = {(NewClusterDefaults.Leader.Failsafe ? "true" : "false")}
+            standby_lease = "{DurationText.Format(NewClusterDefaults.Leader.StandbyLease)}"
 
             [postgres]
             bin_directory = "{BinDirectoryOf(PostgresVersion)}"

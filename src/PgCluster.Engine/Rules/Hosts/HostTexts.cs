@@ -42,7 +42,7 @@ internal static class HostTexts
             $"ETCD_LISTEN_PEER_URLS={Peer(client)}",
             $"ETCD_INITIAL_ADVERTISE_PEER_URLS={Peer(client)}",
             .. client.Scheme == Uri.UriSchemeHttps ? tls.SelectMany(setting => (string[])["ETCD_" + setting, "ETCD_PEER_" + setting]) : [],
-            "ETCD_AUTO_COMPACTION_RETENTION=1h",
+            .. NewClusterDefaults.Etcd.Select(option => $"ETCD_{option.Flag.Replace('-', '_').ToUpperInvariant()}={option.Value}"),
             "ETCD_LOG_OUTPUTS=stderr",
         ]);
 

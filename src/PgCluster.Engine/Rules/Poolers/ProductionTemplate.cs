@@ -15,11 +15,6 @@ internal static class ProductionTemplate
     public const string Heading =
         "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.";
 
-    private const int DefaultPoolSize = 20;
-
-    // All poolers together stay below PostgreSQL's default max_connections of 100, with room for agents and operators.
-    private const int ServerConnections = 80;
-
     /// <summary>The auth_file that the template names: userlist.txt in the directory of poolers.config_file.</summary>
     public static string AuthFile(PoolerConfig pooler) => BesideConfig(pooler, "userlist.txt");
 
@@ -48,15 +43,14 @@ internal static class ProductionTemplate
         .Replace("{{.Port}}", config.Nodes[0].Port.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
         .Replace("{{.Database}}", config.Postgres.Database, StringComparison.Ordinal);
 
-    /// <summary>The settings that close idle connections to a lost host before another node is promoted.</summary>
-    public static string[] Keepalives(TimeSpan leaderTtl) =>
-        [
-            "tcp_keepalive = 1", Setting("tcp_keepidle", Math.Max(1, (long)leaderTtl.TotalSeconds / 2)), "tcp_keepintvl = 1",
-            "tcp_keepcnt = 3"
-        ];
-
-    /// <summary>The settings that keep clients' prepared statements; none for a PgBouncer that cannot.</summary>
-    public static string[] PreparedStatements(string version) => KeepsPreparedStatements(version) ? ["max_prepared_statements = 200"] : [];
+    /// <summary>The settings that do not depend on the host.</summary>
+    /// <inheritdoc cref="Text"/>
+    public static string[] Pooling(ClusterConfig config, string version) =>
+    [
+        .. If(KeepsPreparedStatements(version), "max_prepared_statements = 200"),
+        .. If(PoolerSetup.IsAtLeast(version, 1, 25), "query_wait_notify = 0"),
+        .. NewClusterDefaults.PgBouncer(config),
+    ];
 
     /// <summary>True from PgBouncer 1.21 on, which can keep prepared statements in a transaction pool.</summary>
     public static bool KeepsPreparedStatements(string version) => PoolerSetup.IsAtLeast(version, 1, 21);
@@ -84,24 +78,8 @@ internal static class ProductionTemplate
             $"client_tls_key_file = {config.Tls.KeyFile}"),
         .. If(config.Postgres.CaFile.Length > 0, "server_tls_sslmode = verify-full", $"server_tls_ca_file = {config.Postgres.CaFile}"),
         "",
-        "pool_mode = transaction",
         Setting("max_client_conn", MaxClients),
-        "; The pool size applies to each role. PostgreSQL's max_connections must cover the pools of all poolers.",
-        Setting("default_pool_size", Math.Clamp(ServerConnections / Math.Max(1, config.Poolers.Count), 1, DefaultPoolSize)),
-        "ignore_startup_parameters = extra_float_digits",
-        .. PreparedStatements(version),
-        "",
-        "; Connect to a new primary at once, and detect a lost host within leader.ttl.",
-        "server_login_retry = 0.1",
-        Setting("tcp_user_timeout", (long)Math.Round(0.75 * config.Leader.Ttl.TotalMilliseconds)),
-        .. Keepalives(config.Leader.Ttl),
-        "; Must be longer than any pause (failover.pause_expiry).",
-        Setting("query_wait_timeout", Math.Max(120, 2 * (long)Math.Ceiling(config.Failover.PauseExpiry.TotalSeconds))),
-        .. If(PoolerSetup.IsAtLeast(version, 1, 25), "query_wait_notify = 0"),
-        "",
-        "log_connections = 0",
-        "log_disconnections = 0",
-        "log_stats = 0",
+        .. Pooling(config, version),
     ];
 
     // PgBouncer 1.18 has no way to quote a key.

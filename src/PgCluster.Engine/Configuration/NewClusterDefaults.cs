@@ -1,0 +1,102 @@
+using static System.FormattableString;
+
+namespace PgCluster.Engine.Configuration;
+
+/// <summary>
+/// The settings of every new cluster, on real hosts as in playgrounds, tests and benchmarks. They are written to its files. The defaults
+/// of the options are separate, because existing files rely on them.
+/// </summary>
+internal static class NewClusterDefaults
+{
+    public const string SynchronousModeOption = "synchronous.mode";
+
+    private const int MinSenders = 10;
+
+    // WAL senders and slots in addition to one for each node. A base backup uses two.
+    private const int SpareSenders = 4;
+
+    private const int MaxPoolSize = 20;
+
+    // All poolers together stay below PostgreSQL's default max_connections of 100, with room for agents and operators.
+    private const int PooledConnections = 80;
+
+    public static LeaderConfig Leader { get; } = new() { Failsafe = true, StandbyLease = TimeSpan.FromSeconds(1.5) };
+
+    public static SynchronousConfig Synchronous { get; } = new() { Mode = SynchronousMode.Availability };
+
+    /// <summary>The options of etcd, by the names of its flags.</summary>
+    public static IReadOnlyList<(string Flag, string Value)> Etcd { get; } =
+    [
+        // Every heartbeat of the leader creates a revision. Without compaction, etcd would be full in two weeks.
+        ("auto-compaction-retention", "1h"),
+
+        // The default only since etcd 3.5. Without it, a member that returns from a partition forces an election.
+        ("pre-vote", "true"),
+    ];
+
+    /// <summary>The arguments of initdb that do not depend on the host.</summary>
+    public static IReadOnlyList<string> Initdb { get; } = ["--lc-messages=C", "--data-checksums", "--no-instructions"];
+
+    /// <summary>Sets the options that the cluster supports and the operator has not chosen.</summary>
+    /// <param name="isChosen">Takes the path of an option, for example leader.failsafe.</param>
+    public static ClusterConfig ApplyTo(ClusterConfig config, Func<string, bool> isChosen)
+    {
+        var supportsQuorumCommit = config.Manager.Has(ManagerCapability.ReplicationControl)
+            && Math.Min(config.Nodes.Count, config.Roles.Voters) > config.Synchronous.Standbys;
+        return config with
+        {
+            Synchronous = supportsQuorumCommit && !isChosen(SynchronousModeOption)
+                ? config.Synchronous with { Mode = Synchronous.Mode }
+                : config.Synchronous,
+            Leader = config.Leader with
+            {
+                Failsafe = SourceOf("leader.failsafe").Failsafe,
+                StandbyLease = SourceOf("leader.standby_lease").StandbyLease,
+            },
+        };
+
+        LeaderConfig SourceOf(string option) =>
+            config.Manager.Has(ManagerCapability.ServerControl) && !isChosen(option) ? Leader : config.Leader;
+    }
+
+    /// <summary>The lines of postgresql.conf that do not depend on the host.</summary>
+    public static string[] Postgres(int nodes)
+    {
+        var senders = Math.Max(MinSenders, nodes + SpareSenders);
+        return
+        [
+            "wal_level = replica",
+            "hot_standby = on",
+            "wal_log_hints = on",
+            Invariant($"max_wal_senders = {senders}"),
+            Invariant($"max_replication_slots = {senders}"),
+
+            // With the default of 5 s, a standby may reconnect that long after its primary restarts, while commits wait for it.
+            "wal_retrieve_retry_interval = 200ms",
+            "password_encryption = 'scram-sha-256'",
+        ];
+    }
+
+    /// <summary>The lines of pgbouncer.ini that depend on neither the host nor the version of PgBouncer.</summary>
+    public static string[] PgBouncer(ClusterConfig config) =>
+    [
+        "pool_mode = transaction",
+        "; The pool size applies to each role. PostgreSQL's max_connections must cover the pools of all poolers.",
+        Invariant($"default_pool_size = {Math.Clamp(PooledConnections / Math.Max(1, config.Poolers.Count), 1, MaxPoolSize)}"),
+        "ignore_startup_parameters = extra_float_digits",
+        "",
+        "; Connect to a new primary at once, and detect a lost host within leader.ttl.",
+        "server_login_retry = 0.1",
+        Invariant($"tcp_user_timeout = {0.75 * config.Leader.Ttl.TotalMilliseconds:0}"),
+        "tcp_keepalive = 1",
+        Invariant($"tcp_keepidle = {Math.Max(1, (long)config.Leader.Ttl.TotalSeconds / 2)}"),
+        "tcp_keepintvl = 1",
+        "tcp_keepcnt = 3",
+        "; Must be longer than any pause (failover.pause_expiry).",
+        Invariant($"query_wait_timeout = {Math.Max(120, 2 * (long)Math.Ceiling(config.Failover.PauseExpiry.TotalSeconds))}"),
+        "",
+        "log_connections = 0",
+        "log_disconnections = 0",
+        "log_stats = 0",
+    ];
+}
