@@ -13,4 +13,8 @@ namespace PgCluster.Engine.Agent;
 /// </param>
 /// <param name="StrandedSince">The timestamp since which this standby has not been streaming; 0 while it streams.</param>
 internal sealed record NodeMemory(
-    bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterIdentity? Cluster, long LeaderlessSince, long StrandedSince);
+    bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterIdentity? Cluster, long LeaderlessSince, long StrandedSince)
+{
+    /// <summary>See <see cref="NodeFailsafe.SeenTerm"/>. Without it, a reload during an outage of etcd would stop the primary.</summary>
+    public string? SeenTerm { get; init; }
+}

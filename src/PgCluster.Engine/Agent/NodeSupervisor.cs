@@ -86,7 +86,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public IBackupAgent Backups => new BackupCommands(_node, _recovery);
 
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
-    public NodeMemory Memory => _node.Memory;
+    public NodeMemory Memory => _node.Memory with { SeenTerm = _failsafe.SeenTerm };
 
     public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
 
@@ -115,6 +115,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         if (memory is not null)
         {
             _node.Memory = memory;
+            _failsafe.Saw(memory.SeenTerm);
         }
 
         _failsafe.AssumePromised();
@@ -149,7 +150,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// </summary>
     public override async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
     {
-        while (!_round.HasActed || !_node.Lease.CanHandOff || _node.Intent.StoppedFor is not null || !_failover.IsAtRest)
+        while (!_round.HasActed || !_node.Lease.CanHandOff || _node.Intent.StoppedFor is not null || !_failover.IsAtRest
+            || !_standbyLease.TryWithdrawForHandoff())
         {
             await Task.Delay(PollInterval, _node.Time, cancellationToken);
         }

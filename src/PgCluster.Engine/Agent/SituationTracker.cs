@@ -56,7 +56,7 @@ internal sealed class SituationTracker(
         var leader = TrackLeader(state);
         var report = leader is null ? null : reading.LeaderReport;
         node.LastLeaderReport = report ?? node.LastLeaderReport;
-        failsafe.Saw(leader);
+        failsafe.Saw(leader?.Term);
         failsafe.EndIfLeaderHasLeft(state);
         standbyLease.Saw(state.StandbyLease);
         node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;

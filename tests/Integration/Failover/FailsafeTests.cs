@@ -7,6 +7,7 @@ namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>leader.failsafe: without etcd the leader goes on while every other agent vouches for it, and not longer.</summary>
 [Trait("Run", "all")]
+[Trait("Lease", "short")]
 public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
 {
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(3);
@@ -55,6 +56,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
                 return Stopwatch.GetElapsedTime(began) > 4 * Lease;
             });
             Assert.True(old.IsRunning);
+            Assert.NotEqual('T', ProcessStat.Read(postmaster.Pid)!.State);
         });
 
         await Poll.UntilAsync("the old agent has ended", () => !old.IsRunning);
@@ -85,6 +87,22 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
         }
 
         await lab.WaitUntilSoundAsync();
+    }
+
+    [Fact]
+    public async Task A_reload_of_a_standbys_agent_without_etcd_does_not_stop_the_primary()
+    {
+        var nodes = await lab.SettledNodesAsync();
+        var (postmaster, old) = (lab.Postmaster(nodes[0]), lab.Process("agent-" + nodes[1]));
+        await WithoutStoreAsync(async () =>
+        {
+            await lab.StartAgainAsync("agent-" + nodes[1]);
+            await Poll.UntilAsync("the old agent has exited", () => !old.IsRunning);
+            await Task.Delay(2 * Lease, Token);
+            Assert.True(postmaster.IsRunning, "the primary has stopped");
+        });
+
+        await lab.WaitUntilLedAndSoundAsync();
     }
 
     private async Task<bool> IsReadOnlyAsync(string node)

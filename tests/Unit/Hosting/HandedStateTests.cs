@@ -13,7 +13,7 @@ public sealed class HandedStateTests
     public void What_a_daemon_knew_is_what_its_successor_reads()
     {
         var lease = new PauseLease { Id = "op1", Pooler = "pg01", Holder = "ann", CreatedAt = At, ExpiresAt = At.AddSeconds(25) };
-        var memory = new NodeMemory(false, true, false, null, 17, 0);
+        var memory = new NodeMemory(false, true, false, null, 17, 0) { SeenTerm = "term" };
         var read = TransferredState.Read(
             new TransferredState(
                 new Dictionary<string, KeptPause>

@@ -207,6 +207,32 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.InRange(asked, 10, 20);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_confirmed_term_continues_when_etcd_returns_only_briefly(bool responseIsLost)
+    {
+        await TakeAsync();
+        var (term, token) = (_leaderLease.Term, _leaderLease.Token);
+        Assert.False(_leaderLease.CanReattach(Last));
+        _leaderLease.RequestConfirmation = (leader, _, _) => Task.FromResult(leader.Term == term);
+        _store.FailsCommits = true;
+        await PassAsync(50);
+        Assert.True(_leaderLease.CanReattach(Last));
+        Assert.False(_leaderLease.CanReattach(Last with { Left = "revoked" }));
+        Assert.False(_leaderLease.CanReattach(Last with { Term = "another" }));
+
+        (_store.FailsCommits, _store.LosesAnswers) = (false, responseIsLost);
+        var error = await Record.ExceptionAsync(
+            async () => Assert.True(await _leaderLease.ReattachAsync(await _store.GetAsync(StoreKeys.Leader, Cancel), [], Cancel)));
+        _store.FailsCommits = true;
+        await PassAsync(50);
+
+        Assert.Equal(responseIsLost ? typeof(PgClusterException) : null, error?.GetType());
+        Assert.Equal((true, term, false), (_leaderLease.IsHeld, Last.Term, token.IsCancellationRequested));
+        Assert.Equal([!responseIsLost, responseIsLost], _store.Leases.Select(lease => lease.IsAbandoned));
+    }
+
     [Fact]
     public async Task Without_the_word_of_one_of_them_it_ends_as_it_would_have()
     {

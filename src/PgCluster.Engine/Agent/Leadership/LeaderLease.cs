@@ -103,13 +103,7 @@ internal sealed partial class LeaderLease(
         try
         {
             var commit = await store.CommitAsync(
-                [StoreCondition.Unchanged(StoreKeys.Leader, current), .. conditions],
-                [
-                    new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
-                    new StoreOperation.Put(StoreKeys.LastLeader, hold.Progress.ToJson()),
-                    new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold)),
-                    .. operations,
-                ],
+                [StoreCondition.Unchanged(StoreKeys.Leader, current), .. conditions], [.. RecordsOf(hold, lease), .. operations],
                 cancellationToken);
             if (commit.Succeeded)
             {
@@ -146,6 +140,49 @@ internal sealed partial class LeaderLease(
         }
 
         return false;
+    }
+
+    /// <summary>True if the promises of leader.failsafe have kept this term alive, and etcd has no record of its end.</summary>
+    public bool CanReattach(LastLeader? recorded) => IsHeld && _hold is { IsReplaced: false } hold && hold.ProvenAt == hold.ConfirmedAt
+        && recorded is { Left: null } && recorded.Term == hold.Record.Term;
+
+    /// <summary>
+    /// Writes the leader key of the current term with a new etcd lease. The other agents confirm only a term that they have read from etcd,
+    /// so a new term would end their promises if etcd failed again. The term continues whatever the outcome is.
+    /// </summary>
+    /// <inheritdoc cref="TakeAsync" path="/param"/>
+    public async Task<bool> ReattachAsync(
+        StoreEntry? current, IReadOnlyList<StoreCondition> conditions, CancellationToken cancellationToken)
+    {
+        if (_hold is not { } hold)
+        {
+            return false;
+        }
+
+        var unused = await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken);
+        try
+        {
+            var sentAt = time.GetTimestamp();
+            var commit = await store.CommitAsync(
+                [StoreCondition.Unchanged(StoreKeys.Leader, current), .. conditions], RecordsOf(hold, unused), cancellationToken);
+            lock (hold.Arming)
+            {
+                if (!commit.Succeeded || !IsUnexpired(hold) || hold.Token.IsCancellationRequested)
+                {
+                    return false;
+                }
+
+                (hold.WrittenAt, hold.Lease, unused) = (commit.Revision, unused, hold.Lease);
+            }
+
+            hold.HeartbeatWritten(sentAt);
+            LogTaken(_node, hold.Record.Timeline, commit.Revision);
+            return true;
+        }
+        finally
+        {
+            await unused.AbandonAsync();
+        }
     }
 
     /// <summary>
@@ -296,6 +333,13 @@ internal sealed partial class LeaderLease(
 
     private bool IsUnexpired(Hold hold) => time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
 
+    private StoreOperation[] RecordsOf(Hold hold, IStoreLease lease) =>
+    [
+        new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
+        new StoreOperation.Put(StoreKeys.LastLeader, hold.Progress.ToJson()),
+        new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold)),
+    ];
+
     private string HeartbeatOf(Hold hold) => new LeaderHeartbeat(hold.Record.Term, timing.TimeToLive.TotalSeconds).ToJson();
 
     private TimeSpan LimitOf(Hold hold) => hold.IsGuarded ? timing.StopAfter : timing.TimeToLive;
@@ -323,7 +367,7 @@ internal sealed partial class LeaderLease(
                 }
 
                 var obstacle = hold.IsGuarded ? ensuring.Exception?.InnerException : null;
-                if (((isLost || (hold.IsReplaced && !hold.Yields)) && provenAt != hold.ConfirmedAt) || left <= TimeSpan.Zero
+                if (((isLost || (hold.IsReplaced && !hold.Yields)) && provenAt > hold.ConfirmedAt) || left <= TimeSpan.Zero
                     || obstacle is not null)
                 {
                     if (obstacle is null)
@@ -465,7 +509,7 @@ internal sealed partial class LeaderLease(
         private volatile bool _isReplaced;
         private volatile bool _yields;
 
-        public IStoreLease Lease => lease;
+        public IStoreLease Lease { get; set; } = lease;
 
         public CancellationToken Token => _ended.Token;
 
@@ -476,7 +520,7 @@ internal sealed partial class LeaderLease(
         /// <summary>True if the server will be stopped in time when the lease is not renewed.</summary>
         public bool IsGuarded { get; set; } = !unguarded;
 
-        /// <summary>Held while the watchdog is armed or disarmed.</summary>
+        /// <summary>Held while the watchdog is armed or disarmed, the etcd lease is replaced, or the term ends.</summary>
         public Lock Arming { get; } = new();
 
         /// <summary>
@@ -534,11 +578,17 @@ internal sealed partial class LeaderLease(
             }
         }
 
-        public Task CancelAsync() => _ended.CancelAsync();
+        public Task CancelAsync()
+        {
+            lock (Arming)
+            {
+                return _ended.CancelAsync();
+            }
+        }
 
         public async Task EndAsync()
         {
-            await _ended.CancelAsync();
+            await CancelAsync();
             await RenewalLoop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -19,7 +19,6 @@ internal sealed class NodeFailsafe
     private readonly Lock _sync = new();
 
     private long? _promisedAt;
-    private string? _seenTerm;
 
     public NodeFailsafe(NodeContext node)
     {
@@ -27,6 +26,9 @@ internal sealed class NodeFailsafe
         AssumePromised();
         node.Lease.RequestConfirmation = AskAsync;
     }
+
+    /// <summary>The only term that this agent confirms; null if it has seen none, or has voted since.</summary>
+    public string? SeenTerm { get; private set; }
 
     /// <summary>True while this node has promised not to elect another leader.</summary>
     public bool IsPromised
@@ -53,11 +55,11 @@ internal sealed class NodeFailsafe
     /// Records the leader that a round read from etcd. This agent confirms only that leader, and only if it has not voted since. A missing
     /// key changes nothing: it is expected when the leader cannot renew its lease.
     /// </summary>
-    public void Saw(LeaderRecord? leader)
+    public void Saw(string? term)
     {
         lock (_sync)
         {
-            _seenTerm = leader?.Term ?? _seenTerm;
+            SeenTerm = term ?? SeenTerm;
         }
     }
 
@@ -69,9 +71,9 @@ internal sealed class NodeFailsafe
     {
         lock (_sync)
         {
-            if (state is { Leader: null, LastLeader: { Left: not null } last } && last.Term == _seenTerm)
+            if (state is { Leader: null, LastLeader: { Left: not null } last } && last.Term == SeenTerm)
             {
-                (_promisedAt, _seenTerm) = (null, null);
+                (_promisedAt, SeenTerm) = (null, null);
             }
         }
     }
@@ -91,7 +93,7 @@ internal sealed class NodeFailsafe
                 };
             }
 
-            _seenTerm = null;
+            SeenTerm = null;
         }
     }
 
@@ -101,7 +103,7 @@ internal sealed class NodeFailsafe
         lock (_sync)
         {
             var isAsked = _node.Config.Leader.Failsafe || storeIsFull;
-            if (!isAsked || _seenTerm != term)
+            if (!isAsked || SeenTerm != term)
             {
                 throw new PgClusterException(
                     Reason.PlanStale,

@@ -35,6 +35,11 @@ internal sealed class NodeLeader(
             return false;
         }
 
+        if (node.Lease.CanReattach(ballot.LastLeader))
+        {
+            return await node.Lease.ReattachAsync(ballot.State[StoreKeys.Leader], ballot.Unchanged, cancellationToken);
+        }
+
         // Record the policy in the same transaction. If the leader died before its first update, no standby could be elected.
         var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary
             ? synchronous.Look(status, ballot.State.Synchronous, isFailingOver: false).Record

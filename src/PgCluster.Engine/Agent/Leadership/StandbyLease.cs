@@ -26,12 +26,15 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     private long _renewedAt;
     private bool _isInDoubt;
     private long? _lateAt;
+    private long _handoffAt = long.MinValue;
     private volatile bool _isRetired;
 
     private IEnumerable<string> Others => node.Config.Nodes.Select(n => n.Name).Where(name => name != node.Self.Name);
 
+    private bool AwaitsHandoff => _handoffAt != long.MinValue && node.Time.GetElapsedTime(_handoffAt) < node.Config.Leader.Ttl;
+
     // The standbys use the lease only for a failover that loses no commit.
-    private bool IsWanted => !_isRetired && node.Lease is { IsHeld: true, Enforced: true, HasYielded: false }
+    private bool IsWanted => !_isRetired && !AwaitsHandoff && node.Lease is { IsHeld: true, Enforced: true, HasYielded: false }
         && leader.LastServing is { Policy.Count: > 0, Server.DurabilityGaps: null or [] } && guard.CanFreeze;
 
     /// <summary>Runs until cancelled. It then withdraws the lease, so that the server is not frozen while no agent runs.</summary>
@@ -45,6 +48,19 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     /// <summary>Withdraws the lease soon, and permanently.</summary>
     public void Retire() => _isRetired = true;
+
+    /// <summary>
+    /// Requests a withdrawal, and returns true once etcd has confirmed it. No process renews the lease during a handoff, so the server
+    /// would otherwise stay frozen until the successor reaches etcd. The request expires after leader.ttl, in case the handoff fails.
+    /// </summary>
+    public bool TryWithdrawForHandoff()
+    {
+        lock (_sync)
+        {
+            _handoffAt = node.Time.GetTimestamp();
+            return _binding is null;
+        }
+    }
 
     /// <summary>Takes the record that a round has read. A restore of etcd can bring back one that was withdrawn.</summary>
     public void Saw(StandbyLeaseRecord? recorded)
@@ -235,7 +251,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
             lock (_sync)
             {
                 var grants = GrantsRenewedWithin(_timing.LateAfter);
-                if (grants.Count == 0 || term is null || term != node.Lease.Term)
+                if (grants.Count == 0 || term is null || term != node.Lease.Term || AwaitsHandoff)
                 {
                     return null;
                 }
