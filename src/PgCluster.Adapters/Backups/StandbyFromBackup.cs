@@ -65,9 +65,10 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
     {
         const string Sql = "SELECT name, pg_read_binary_file(name) FROM pg_ls_dir('.') AS name WHERE name LIKE '%.conf'";
         await using var connection = await link.OpenAsync(cancellationToken);
+        using var cancellation = QueryCancellation.Relay(cancellationToken, out var token);
         await using var command = new NpgsqlCommand(Sql, connection);
-        await using var files = await command.ExecuteReaderAsync(cancellationToken);
-        while (await files.ReadAsync(cancellationToken))
+        await using var files = await command.ExecuteReaderAsync(token);
+        while (await files.ReadAsync(token))
         {
             DurableFile.Write(
                 Path.Combine(directory, Path.GetFileName(files.GetString(0))), (byte[])files.GetValue(1), ServerInstance.PrivateFile,

@@ -43,7 +43,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
             // Statements are bounded by their tokens; a checkpoint may take longer than a look.
             CommandTimeout = 0,
 
-            // A frozen server would not answer a request to cancel either.
+            // Do not wait for the effect of a cancel request. Npgsql still sends one: see QueryCancellation.
             CancellationTimeout = -1,
             MinPoolSize = 0,
             MaxPoolSize = 8,
@@ -119,9 +119,10 @@ internal sealed class PostgresConnection : IAsyncDisposable
 
     internal static async Task<string?> ScalarAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
     {
+        using var cancellation = QueryCancellation.Relay(cancellationToken, out var token);
         await using (var command = new NpgsqlCommand(sql, connection))
         {
-            return await command.ExecuteScalarAsync(cancellationToken) switch
+            return await command.ExecuteScalarAsync(token) switch
             {
                 null or DBNull => null,
                 string text => text,

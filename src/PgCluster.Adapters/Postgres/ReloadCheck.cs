@@ -83,6 +83,7 @@ internal static class ReloadCheck
 
         async Task<string?> AskAsync(string sql, params string[] parameters)
         {
+            using var cancellation = QueryCancellation.Relay(cancellationToken, out var token);
             await using (var command = new NpgsqlCommand(sql, connection))
             {
                 foreach (var parameter in parameters)
@@ -90,7 +91,7 @@ internal static class ReloadCheck
                     command.Parameters.Add(new NpgsqlParameter<string> { TypedValue = parameter });
                 }
 
-                return await command.ExecuteScalarAsync(cancellationToken) switch
+                return await command.ExecuteScalarAsync(token) switch
                 {
                     null or DBNull => null,
                     var value => value.ToString(),

@@ -50,9 +50,10 @@ internal static class ConfigurationQuery
     internal static async Task<IReadOnlyDictionary<string, ServerSetting>> ReadSettingsAsync(
         NpgsqlConnection connection, bool isTrial, CancellationToken cancellationToken)
     {
+        using var cancellation = QueryCancellation.Relay(cancellationToken, out var token);
         await using var command = new NpgsqlCommand(SettingsSql, connection);
         command.Parameters.Add(new NpgsqlParameter<bool> { TypedValue = isTrial });
-        var json = (string)(await command.ExecuteScalarAsync(cancellationToken))!;
+        var json = (string)(await command.ExecuteScalarAsync(token))!;
         return JsonSerializer.Deserialize(json, EngineJson.Default.IReadOnlyDictionaryStringServerSetting)!;
     }
 
