@@ -140,15 +140,15 @@ internal static class ElectionRule
     /// <summary>The reason why promoting the node could lose more than the configuration allows; null when it could not.</summary>
     private static string? Loss(ElectionNode node, ElectionSituation situation, QuorumProof proof)
     {
-        if (proof.Doubts.Count > 0)
-        {
-            return $"may lack acknowledged commits: {proof.Risk}";
-        }
-
         if (proof.AcknowledgedAlone is { } primary && situation.Mode is SynchronousMode.Availability or SynchronousMode.Protection)
         {
             return $"may lack acknowledged commits: {proof.Risk}; "
                 + $"start {primary} again, or run Invoke-PgFailover -Force -AllowDataLoss";
+        }
+
+        if (proof.Doubts.Count > 0)
+        {
+            return $"may lack acknowledged commits: {proof.Risk}";
         }
 
         return !proof.IsComplete && situation.LastLeader is { Lsn: { } written } last && node.Vote!.Timeline <= last.Timeline
