@@ -62,7 +62,7 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
         IEnumerable<ProcessIdentity> FindPostmasters() =>
             directories.Select(DataDirectoryProcesses.FindPostmaster).OfType<ProcessIdentity>();
 
-        IEnumerable<ProcessIdentity> FindBackends() => directories.SelectMany(DataDirectoryProcesses.FindAll);
+        IEnumerable<ProcessIdentity> FindBackends() => directories.SelectMany(directory => DataDirectoryProcesses.FindAll(directory));
     }
 
     /// <summary>As the playground's user: root would follow that user's links.</summary>

@@ -46,7 +46,7 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
     /// <summary>An action of the command line, as a process of its own on the network of the hosts.</summary>
     public ProgramCommand CommandLine(params string[] arguments)
     {
-        var environment = AgentEnvironment(Paths.Root);
+        var environment = PlaygroundRun.CleanEnvironment(Paths.Root);
 
         // A process that has only just begun, beside many others, may need seconds for its first call.
         environment.TryAdd("PGCLUSTER_FAILOVER_HEALTH_CHECK_TIMEOUT", "8s");

@@ -16,6 +16,12 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
 
     private string Home => new OutsideFiles(server.Options.DataDirectory, server.Options.HomeDirectory).PathOf("pgbackrest");
 
+    /// <summary>pgBackRest compares pg1-path with the server's data_directory as text. Line 2 of postmaster.pid has that text.</summary>
+    private string ServerDataDirectory => SecretFile.ReadLinesOrNone(server.InData(PostmasterFile.FileName)) is [_, var started, ..]
+        && Posix.IsSameFile(started, server.Options.DataDirectory)
+            ? started
+            : Path.TrimEndingDirectorySeparator(Path.GetFullPath(server.Options.DataDirectory));
+
     /// <summary>Writes the file if it is the agent's and has changed, as it does when a secret is rotated.</summary>
     internal void Write()
     {
@@ -59,7 +65,7 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
         "log-level-file=off",
         "",
         $"[{config.Stanza}]",
-        "pg1-path=" + DataDirectoryProcesses.RealPath(server.Options.DataDirectory),
+        "pg1-path=" + ServerDataDirectory,
         string.Create(CultureInfo.InvariantCulture, $"pg1-port={server.Options.Port}"),
         "pg1-user=" + server.Options.User,
         "pg1-database=" + server.Options.Database,

@@ -82,16 +82,13 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         _file.WatchdogDevice = mode == WatchdogMode.Off ? "" : device;
     }
 
-    /// <summary>True to replace a software watchdog of an older version, which cannot freeze the server.</summary>
-    public bool MustFreeze { get; set; }
-
     public bool IsArmed => _file.Deadline > 0;
 
-    public bool CanFreeze => _file.Guard is { IsRunning: true } running && running.Pid == _file.FreezerPid;
+    public bool CanFreeze => _file.HasCurrentGuard;
 
     public async Task EnsureAsync(CancellationToken cancellationToken)
     {
-        if (!_file.Guard.IsRunning || (MustFreeze && !CanFreeze))
+        if (!_file.HasCurrentGuard)
         {
             await StartAsync(cancellationToken);
         }
@@ -134,7 +131,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         {
             if (_file.Guard.IsRunning || AdoptLegacyGuard())
             {
-                if (!MustFreeze || CanFreeze)
+                if (_file.HasCurrentGuard)
                 {
                     return;
                 }

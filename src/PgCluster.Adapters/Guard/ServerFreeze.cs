@@ -5,7 +5,7 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>Freezes the server while its standby lease is expired, and lets it continue when the lease is renewed or withdrawn.</summary>
-internal sealed class ServerFreeze(SoftwareWatchdogFile file, string dataDirectory, TextWriter log, TimeProvider time)
+internal sealed class ServerFreeze(SoftwareWatchdogFile file, WatchedServer server, TextWriter log, TimeProvider time)
 {
     // Clients wait while the server is frozen.
     private static readonly TimeSpan FrozenInterval = TimeSpan.FromMilliseconds(20);
@@ -25,7 +25,7 @@ internal sealed class ServerFreeze(SoftwareWatchdogFile file, string dataDirecto
 
         if (file.IsFrozen)
         {
-            var continued = DataDirectoryProcesses.FindAll(dataDirectory).Count(process => process.Signal(UnixSignal.Continue));
+            var continued = server.Signal(UnixSignal.Continue);
             file.IsFrozen = false;
             Log(continued, "continued", "the standby lease was renewed or withdrawn");
         }
@@ -36,7 +36,7 @@ internal sealed class ServerFreeze(SoftwareWatchdogFile file, string dataDirecto
     private void Freeze()
     {
         // Another program may have started the server since it was frozen.
-        var postmaster = DataDirectoryProcesses.FindPostmaster(dataDirectory);
+        var postmaster = server.Track() ?? DataDirectoryProcesses.FindPostmaster(server.DataDirectory);
         if (file.IsFrozen && postmaster == _postmaster)
         {
             return;
@@ -45,11 +45,9 @@ internal sealed class ServerFreeze(SoftwareWatchdogFile file, string dataDirecto
         // The postmaster first, so that it starts no more backends. One that it was just starting is found by the second pass.
         (file.IsFrozen, _postmaster) = (true, postmaster);
         postmaster?.Signal(UnixSignal.Stop);
-        FreezeAll();
-        Log(FreezeAll(), "froze", "the agent did not renew the standby lease in time");
+        server.Signal(UnixSignal.Stop);
+        Log(server.Signal(UnixSignal.Stop), "froze", "the agent did not renew the standby lease in time");
     }
-
-    private int FreezeAll() => DataDirectoryProcesses.FindAll(dataDirectory).Count(process => process.Signal(UnixSignal.Stop));
 
     private void Log(int processes, string what, string why)
     {
@@ -58,7 +56,8 @@ internal sealed class ServerFreeze(SoftwareWatchdogFile file, string dataDirecto
             if (processes > 0)
             {
                 log.WriteLine(string.Create(
-                    CultureInfo.InvariantCulture, $"{time.GetUtcNow():O} pgcluster guard: {what} PostgreSQL in {dataDirectory}: {why}"));
+                    CultureInfo.InvariantCulture,
+                    $"{time.GetUtcNow():O} pgcluster guard: {what} PostgreSQL in {server.DataDirectory}: {why}"));
                 log.Flush();
             }
         }

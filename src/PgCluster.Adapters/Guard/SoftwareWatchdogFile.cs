@@ -22,6 +22,7 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     private const int FreezeDeadlineAt = 512;
     private const int FreezerPidAt = 520;
     private const int IsFrozenAt = 528;
+    private const int CurrentPidAt = 536;
     private const int LongestDevice = 255;
 
     private readonly MemoryMappedFile _file;
@@ -47,12 +48,11 @@ internal sealed class SoftwareWatchdogFile : IDisposable
         set => _view.Write(FreezeDeadlineAt, value);
     }
 
-    /// <summary>The pid of the last software watchdog that obeys <see cref="FreezeDeadline"/>. Older versions leave it unset.</summary>
-    internal int FreezerPid
-    {
-        get => _view.ReadInt32(FreezerPidAt);
-        set => _view.Write(FreezerPidAt, value);
-    }
+    /// <summary>
+    /// False if no software watchdog is running, or one that must be replaced: it outlives an upgrade of the agent. That of version 0.1.0
+    /// cannot freeze the server, and that of version 0.2.0 does not find a server below a symbolic link.
+    /// </summary>
+    internal bool HasCurrentGuard => Guard is { IsRunning: true } guard && guard.Pid == _view.ReadInt32(CurrentPidAt);
 
     /// <summary>True while the server may be frozen. It is in the file so that the next software watchdog can let it continue.</summary>
     internal bool IsFrozen
@@ -183,6 +183,15 @@ internal sealed class SoftwareWatchdogFile : IDisposable
 
         return new SoftwareWatchdogFile(MemoryMappedFile.CreateFromFile(
             stream, null, Size, MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true));
+    }
+
+    /// <summary>Records the software watchdog that reads this file from now on.</summary>
+    internal void Register(ProcessIdentity guard)
+    {
+        // An agent of version 0.2.0 replaces a software watchdog that has not written the first value.
+        _view.Write(FreezerPidAt, guard.Pid);
+        _view.Write(CurrentPidAt, guard.Pid);
+        Guard = guard;
     }
 
     public void Dispose()

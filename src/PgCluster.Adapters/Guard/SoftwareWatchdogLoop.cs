@@ -20,8 +20,8 @@ internal static class SoftwareWatchdogLoop
     private static readonly TimeSpan MarkTimeout = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Runs until the data directory is removed or another software watchdog replaces this one. Blocks its thread, because the process has
-    /// no other work.
+    /// Runs until the server and its data directory are gone, or another software watchdog replaces this one. Blocks its thread, because
+    /// the process has no other work.
     /// </summary>
     /// <param name="log">Receives a line for each action.</param>
     /// <param name="time">The clock for log timestamps and for the wait for killed processes.</param>
@@ -36,12 +36,18 @@ internal static class SoftwareWatchdogLoop
         }
 
         using var watchdog = new WatchdogFeed(new LinuxWatchdog(), log);
-        var freeze = new ServerFreeze(file, dataDirectory, log, time);
-        (file.FreezerPid, file.Guard) = (self.Pid, self);
-        while (file.Guard == self && Directory.Exists(dataDirectory))
+        var server = new WatchedServer(dataDirectory, time);
+        var freeze = new ServerFreeze(file, server, log, time);
+        file.Register(self);
+        while (file.Guard == self && server.Exists)
         {
             watchdog.Turn(file, BootClock.NowNanoseconds);
             var deadline = file.Deadline;
+            if (deadline > 0)
+            {
+                server.Track();
+            }
+
             var left = TimeSpan.FromTicks((deadline - BootClock.NowNanoseconds) / 100);
             if (deadline > 0 && left <= TimeSpan.Zero)
             {
@@ -51,7 +57,7 @@ internal static class SoftwareWatchdogLoop
                     return;
                 }
 
-                await KillAsync(dataDirectory, log, time);
+                await KillAsync(server, log, time);
 
                 // A 0.1.0 agent would mistake the marked directory for a standby's.
                 if (path is not null && file.Deadline == deadline)
@@ -79,16 +85,16 @@ internal static class SoftwareWatchdogLoop
         return legacy is not null && legacy.Guard != self && legacy.Deadline > BootClock.NowNanoseconds;
     }
 
-    private static async Task KillAsync(string dataDirectory, TextWriter log, TimeProvider time)
+    private static async Task KillAsync(WatchedServer server, TextWriter log, TimeProvider time)
     {
         // Log nothing if the agent has already stopped the server.
-        var ran = DataDirectoryProcesses.FindAll(dataDirectory).Count > 0;
-        await DataDirectoryProcesses.KillAllAsync(dataDirectory, time, CancellationToken.None);
+        var ran = server.Signal(UnixSignal.Stop) > 0;
+        await server.KillAsync();
         if (ran)
         {
             await log.WriteLineAsync(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {dataDirectory}: "
+                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {server.DataDirectory}: "
                     + $"the agent did not renew the leader lease in time"));
             await log.FlushAsync();
         }

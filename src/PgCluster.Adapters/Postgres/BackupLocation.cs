@@ -1,3 +1,5 @@
+using PgCluster.Adapters.Process;
+
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
@@ -35,7 +37,7 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
 
     internal static BackupLocation OfData(string dataDirectory)
     {
-        var data = DataDirectoryProcesses.RealPath(dataDirectory);
+        var data = RealPath.Of(dataDirectory);
         var renamed = new BackupLocation(data, "", Stays: false);
         var inPlace = renamed with { Stays = true };
 

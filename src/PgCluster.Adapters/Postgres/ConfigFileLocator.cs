@@ -13,7 +13,7 @@ internal sealed class ConfigFileLocator(string dataDirectory, string root = "/")
 
     private const string Name = "postgresql.conf";
 
-    private readonly string _data = DataDirectoryProcesses.RealPath(dataDirectory);
+    private readonly string _data = RealPath.Of(dataDirectory);
 
     /// <summary>The data directory and its configuration file, a line each. A copy in another place must not use that file.</summary>
     private string Note => Path.Combine(_data, NoteFile);
@@ -40,7 +40,8 @@ internal sealed class ConfigFileLocator(string dataDirectory, string root = "/")
 
     private string ByLayout() => File.Exists(Path.Combine(_data, Name)) ? "" : DebianCluster.Find(_data, root)?.ConfigFile ?? "";
 
-    private string? Noted() => SecretFile.ReadLinesOrNone(Note) is [var data, var file] && data == _data && File.Exists(file) ? file : null;
+    private string? Noted() =>
+        SecretFile.ReadLinesOrNone(Note) is [var data, var file] && Posix.IsSameFile(data, _data) && File.Exists(file) ? file : null;
 
     /// <summary>Null when the server has not run here, or its arguments do not name a file that still exists.</summary>
     private string? OfLastStart()

@@ -1,3 +1,5 @@
+using PgCluster.Adapters.Process;
+
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Why a node cannot be copied anew by its agent; null for nothing. Asked before anything is stopped.</summary>
@@ -35,7 +37,7 @@ internal static class CopyObstacle
     {
         var link = Path.Combine(data, place.Link);
         var what = $"the {(place.IsTablespace ? "tablespace" : "WAL")} directory '{place.Location}'";
-        return place.Location != link && place.Location.StartsWith(data + "/", StringComparison.Ordinal)
+        return place.Location != link && RealPath.Of(place.Location).StartsWith(data + "/", StringComparison.Ordinal)
             ? $"{what} is inside the data directory; move it out, and point the symbolic link {place.Link} to it"
             : !Directory.Exists(place.Location) ? $"{what} is missing; create it, owned by the PostgreSQL user"
             : OsAccount.OwnerOf(place.Location) != ServersUser(data) ? $"{what} belongs to another user; chown it to the PostgreSQL user"

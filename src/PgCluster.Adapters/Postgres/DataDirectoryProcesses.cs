@@ -1,72 +1,79 @@
+using System.Globalization;
 using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Which processes work on a data directory. The proof is their working directory: every process of PostgreSQL stays in its data directory.
+/// Finds the processes of a data directory. Every PostgreSQL process has it as its working directory, which is compared by device and
+/// inode.
 /// </summary>
 internal static class DataDirectoryProcesses
 {
+    // PostgreSQL's shared memory key is the inode of the data directory, or one of the next numbers if that key is taken.
+    private const uint MaxKeyOffset = 16;
+
     private static readonly TimeSpan KillPoll = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>The postmaster that postmaster.pid names, when it really runs and is of this data directory; null otherwise.</summary>
-    public static ProcessIdentity? FindPostmaster(string dataDirectory) =>
-        PostmasterFile.Read(dataDirectory) is { } file && WorksIn(file.Pid, dataDirectory) ? ProcessIdentity.Find(file.Pid) : null;
+    /// <summary>The running postmaster of this data directory; null if none is found.</summary>
+    public static ProcessIdentity? FindPostmaster(string dataDirectory) => Posix.Identify(dataDirectory) is not { } directory ? null
+        : PostmasterFile.Read(dataDirectory) is not { } file ? FindPostmasterWithoutPidFile(dataDirectory)
+        : IsPostmasterOf(directory, file) ? FindServerProcess(file.Pid)
+        : null;
 
-    /// <summary>Every process of PostgreSQL that works on this data directory, backends that outlived their postmaster included.</summary>
-    public static IReadOnlyList<ProcessIdentity> FindAll(string dataDirectory)
+    /// <summary>Finds the postmaster as the parent of the checkpointer. Reads no file of the data directory, whose disk may hang.</summary>
+    public static ProcessIdentity? FindPostmasterWithoutPidFile(string dataDirectory) => WorkingIn(dataDirectory)
+        .Where(process => ProcessTree.ChildrenTitled(process.Pid, "checkpointer").Count > 0).Cast<ProcessIdentity?>().FirstOrDefault();
+
+    /// <summary>Every PostgreSQL process of this data directory, including backends that outlived their postmaster.</summary>
+    /// <param name="known">A postmaster that was found earlier. It counts even if its directory has since been renamed or replaced.</param>
+    /// <returns>The postmaster first.</returns>
+    public static IReadOnlyList<ProcessIdentity> FindAll(string dataDirectory, ProcessIdentity? known = null) =>
+        PostmasterOf(dataDirectory, known) is { } postmaster
+            ? [.. ProcessTree.ChildrenOf(postmaster.Pid).Prepend(postmaster).Union(WorkingIn(dataDirectory))]
+            : [.. WorkingIn(dataDirectory)];
+
+    /// <summary>Sends SIGKILL to all of them, and returns when none is left.</summary>
+    /// <inheritdoc cref="FindAll" path="/param"/>
+    public static async Task KillAllAsync(
+        string dataDirectory, TimeProvider time, CancellationToken cancellationToken, ProcessIdentity? known = null)
     {
-        var found = new List<ProcessIdentity>();
-        var realPath = RealPath(dataDirectory);
-        foreach (var pid in ProcessStat.AllPids())
-        {
-            // Anybody's shell may stand in that directory: only postgres itself counts. The services of Red Hat's packages start it by its
-            // old name, which every process of it has then.
-            if (ProcessStat.ReadWorkingDirectory(pid) == realPath
-                && ProcessStat.Read(pid) is { IsZombie: false, Command: "postgres" or "postmaster" } stat)
-            {
-                found.Add(new ProcessIdentity(pid, stat.StartTicks));
-            }
-        }
-
-        return found;
-    }
-
-    /// <summary>SIGKILL to all of them, the postmaster first; returns when none is left.</summary>
-    public static async Task KillAllAsync(string dataDirectory, TimeProvider time, CancellationToken cancellationToken)
-    {
+        IReadOnlyList<ProcessIdentity> left = [];
         while (true)
         {
-            // First, or it would start new ones for those that fall.
-            FindPostmaster(dataDirectory)?.Signal(UnixSignal.Kill);
-            var left = FindAll(dataDirectory);
+            // A stopped postmaster starts no more backends, and is still the parent of the existing ones.
+            PostmasterOf(dataDirectory, known)?.Signal(UnixSignal.Stop);
+            left = [.. FindAll(dataDirectory, known).Union(left).Where(process => process.Signal(UnixSignal.Kill))];
             if (left.Count == 0)
             {
                 return;
-            }
-
-            foreach (var process in left)
-            {
-                process.Signal(UnixSignal.Kill);
             }
 
             await Task.Delay(KillPoll, time, cancellationToken);
         }
     }
 
-    /// <summary>The data directories of all servers of this host that run and may be looked at.</summary>
-    internal static IEnumerable<string> InUse() =>
-        ProcessStat.AllPids().Where(pid => ProcessStat.Read(pid) is { Command: "postgres" or "postmaster" })
-            .Select(ProcessStat.ReadWorkingDirectory).OfType<string>().Distinct(StringComparer.Ordinal);
+    /// <summary>The data directories of all running servers that this process may inspect.</summary>
+    internal static IEnumerable<string> InUse() => ProcessStat.AllPids().Where(pid => FindServerProcess(pid) is not null)
+        .Select(ProcessStat.ReadWorkingDirectory).OfType<string>().Distinct(StringComparer.Ordinal);
 
-    private static bool WorksIn(int pid, string dataDirectory) =>
-        ProcessStat.ReadWorkingDirectory(pid) is { } directory && directory == RealPath(dataDirectory);
+    private static ProcessIdentity? PostmasterOf(string dataDirectory, ProcessIdentity? known) =>
+        known is { IsRunning: true } ? known : FindPostmaster(dataDirectory);
 
-    /// <summary>Where a directory really is; its own path when it does not exist.</summary>
-    internal static string RealPath(string path)
-    {
-        var directory = new DirectoryInfo(path);
-        return (directory.Exists ? directory.ResolveLinkTarget(returnFinalTarget: true)?.FullName : null)
-            ?? Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
-    }
+    /// <summary>The working directory is unreadable for another group, and for root without CAP_SYS_PTRACE, as in a container.</summary>
+    private static bool IsPostmasterOf(FileIdentity directory, PostmasterFile file) => WorkingDirectoryOf(file.Pid) is { } actual
+        ? actual == directory
+        : unchecked(SharedMemory.KeyInUse(file.SharedMemoryId, file.Pid) - (uint)directory.Inode) <= MaxKeyOffset;
+
+    private static IEnumerable<ProcessIdentity> WorkingIn(string dataDirectory) => Posix.Identify(dataDirectory) is { } directory
+        ? ProcessStat.AllPids().Where(pid => WorkingDirectoryOf(pid) == directory).Select(FindServerProcess).OfType<ProcessIdentity>()
+        : [];
+
+    private static FileIdentity? WorkingDirectoryOf(int pid) =>
+        Posix.Identify(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/cwd"));
+
+    // A shell may work in the data directory too. The units of Red Hat's packages start the server by its old name.
+    private static ProcessIdentity? FindServerProcess(int pid) =>
+        ProcessStat.Read(pid) is { IsZombie: false, Command: "postgres" or "postmaster" } stat
+            ? new ProcessIdentity(pid, stat.StartTicks)
+            : null;
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
@@ -23,10 +24,9 @@ internal sealed partial record DebianCluster(string ConfigDirectory)
     /// <param name="root">The root of the file system.</param>
     internal static DebianCluster? Find(string dataDirectory, string root = "/")
     {
-        var data = DataDirectoryProcesses.RealPath(dataDirectory);
         var major = PostgresBinaries.ReadMajor(dataDirectory)?.ToString(CultureInfo.InvariantCulture);
         return Children(Path.Combine(root, "etc/postgresql")).SelectMany(Children).Select(directory => new DebianCluster(directory))
-            .Where(cluster => File.Exists(cluster.ConfigFile) && cluster.Owns(data))
+            .Where(cluster => File.Exists(cluster.ConfigFile) && cluster.Owns(dataDirectory))
             .OrderBy(cluster => cluster.Version != major).FirstOrDefault();
     }
 
@@ -36,8 +36,9 @@ internal sealed partial record DebianCluster(string ConfigDirectory)
     /// <summary>A file that sets no data_directory belongs to the directory that has the cluster's version and name.</summary>
     private bool Owns(string data) =>
         SecretFile.ReadLinesOrNone(ConfigFile).Select(line => Setting().Match(line)).LastOrDefault(match => match.Success) is { } setting
-            ? DataDirectoryProcesses.RealPath(setting.Groups[1].Value.Replace("''", "'", StringComparison.Ordinal)) == data
-            : data.EndsWith($"/{Version}/{Name}", StringComparison.Ordinal);
+            ? setting.Groups[1].Value.Replace("''", "'", StringComparison.Ordinal) is var own
+                && (Posix.IsSameFile(own, data) || RealPath.Of(own) == RealPath.Of(data))
+            : new[] { data.TrimEnd('/'), RealPath.Of(data) }.Any(path => path.EndsWith($"/{Version}/{Name}", StringComparison.Ordinal));
 
     [GeneratedRegex(@"^\s*data_directory\s*=?\s*'(/(?:[^'\0]|'')*)'", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Setting();

@@ -58,7 +58,7 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
     /// <summary>Inside the data directory only as a last resort: the next rewind removes them there.</summary>
     private string PathPrefix() => new OutsideFiles(options.DataDirectory, options.HomeDirectory) is { HasRoom: true } outside
         ? outside.PathOf(Prefix)
-        : new BackupLocation(DataDirectoryProcesses.RealPath(options.DataDirectory), "").Named(Prefix);
+        : new BackupLocation(RealPath.Of(options.DataDirectory), "").Named(Prefix);
 
     private void MakeRoom(string prefix, long limit)
     {

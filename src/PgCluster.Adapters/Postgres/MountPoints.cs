@@ -1,3 +1,5 @@
+using PgCluster.Adapters.Process;
+
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Where file systems are mounted.</summary>
@@ -6,12 +8,13 @@ internal static class MountPoints
     private const string Table = "/proc/self/mountinfo";
 
     /// <summary>True when a directory is the root of a file system; false as well where that cannot be found out.</summary>
-    internal static bool Contains(string path) => Mounted().Contains(Escape(path));
+    internal static bool Contains(string path) =>
+        new FileInfo(path).LinkTarget is null && Mounted().Contains(Escape(RealPath.Of(path)));
 
     /// <summary>The mount points in a directory, relative to it; the directory itself is the empty one.</summary>
     internal static List<string> Within(string directory)
     {
-        var prefix = Escape(directory) + "/";
+        var prefix = Escape(RealPath.Of(directory)) + "/";
         return
         [
             .. Mounted().Select(point => point + "/").Where(point => point.StartsWith(prefix, StringComparison.Ordinal))
@@ -31,12 +34,12 @@ internal static class MountPoints
             return null;
         }
 
-        var (escaped, mounted) = (Escape(path), Mounted());
+        var (escaped, mounted) = (Escape(RealPath.Of(path)), Mounted());
         return File.ReadLines(plan)
             .Select(line => line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries))
             .Where(words => words.Length > 3 && words[0][0] != '#' && words[1].Length > 1 && words[1][0] == '/'
                 && !words[3].Split(',').Contains("noauto"))
-            .Select(words => words[1].TrimEnd('/'))
+            .Select(words => RealPath.Of(words[1]))
             .FirstOrDefault(point => (escaped + "/").StartsWith(point + "/", StringComparison.Ordinal) && !mounted.Contains(point));
     }
 

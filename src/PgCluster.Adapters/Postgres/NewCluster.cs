@@ -20,7 +20,7 @@ internal sealed class NewCluster
 
     internal NewCluster(string dataDirectory, OsAccount? owner)
     {
-        _dataDirectory = DataDirectoryProcesses.RealPath(dataDirectory);
+        _dataDirectory = RealPath.Of(dataDirectory);
         _owner = owner;
         _place = BackupLocation.OfData(dataDirectory);
         _work = _place.Stays ? _place.Work : _place.Named("pgcluster-new");

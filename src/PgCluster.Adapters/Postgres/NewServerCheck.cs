@@ -66,7 +66,7 @@ internal sealed class NewServerCheck(ServerInstance server)
 
     private string? PlaceObstacle()
     {
-        var directory = DataDirectoryProcesses.RealPath(server.Options.DataDirectory);
+        var directory = RealPath.Of(server.Options.DataDirectory);
         return Path.GetDirectoryName(directory) is not { } parent || !Directory.Exists(parent)
             ? $"the parent directory of {directory} does not exist"
             : MountPoints.FindMissing(directory) is { } missing

@@ -67,6 +67,11 @@ internal static class NodeFiles
                 && (file.LinkTarget is not null || file.Length <= MaxBytes))
             .Select(file => file.Name);
 
+    /// <summary>The name by which a path passes through a directory; null if it does not.</summary>
+    private static string? AncestorThatIs(string directory, string path) => Path.GetDirectoryName(path) is not { } parent ? null
+        : Posix.IsSameFile(parent, directory) ? parent
+        : AncestorThatIs(directory, parent);
+
     /// <summary>Follows include, include_if_exists and include_dir, as far as they stay inside the data directory.</summary>
     private static void AddIncluded(string dataDirectory, string file, HashSet<string> found, int depth)
     {
@@ -89,9 +94,9 @@ internal static class NodeFiles
             var path = value.StartsWith('\'') ? value[1..].Split('\'')[0] : value.Split(' ', '\t', '#')[0];
             var full = Path.GetFullPath(path, Path.GetDirectoryName(file)!);
             var included = !isDirectory ? [full] : Directory.Exists(full) ? Directory.GetFiles(full, "*.conf") : [];
-            foreach (var one in included.Where(one => one.StartsWith(dataDirectory + "/", StringComparison.Ordinal) && File.Exists(one)))
+            foreach (var one in included.Where(File.Exists))
             {
-                if (found.Add(Path.GetRelativePath(dataDirectory, one)))
+                if (AncestorThatIs(dataDirectory, one) is { } ancestor && found.Add(Path.GetRelativePath(ancestor, one)))
                 {
                     AddIncluded(dataDirectory, one, found, depth + 1);
                 }

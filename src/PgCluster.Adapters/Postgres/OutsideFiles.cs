@@ -9,7 +9,7 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="home">Replaces the home directory; empty for the real one.</param>
 internal sealed class OutsideFiles(string dataDirectory, string home = "")
 {
-    private readonly string _data = DataDirectoryProcesses.RealPath(dataDirectory);
+    private readonly string _data = RealPath.Of(dataDirectory);
 
     /// <summary>True when the server's user can create and rename entries in the parent of the data directory.</summary>
     internal bool ParentIsWritable => Path.GetDirectoryName(_data) is { } parent && WriteAccess.IsGranted(parent, Owner);
@@ -32,8 +32,11 @@ internal sealed class OutsideFiles(string dataDirectory, string home = "")
             return beside;
         }
 
-        var inHome = Path.Combine(directory, $"{FileNameOf(_data)}.{name}");
-        return Path.Exists(inHome) || (!ParentIsWritable && HasRoom) ? inHome : beside;
+        // Version 0.2.0 derived the name from a path whose parents may be symbolic links.
+        return new[] { _data, Path.TrimEndingDirectorySeparator(dataDirectory) }.Select(InHome).FirstOrDefault(Path.Exists)
+            ?? (!ParentIsWritable && HasRoom ? InHome(_data) : beside);
+
+        string InHome(string data) => Path.Combine(directory, $"{FileNameOf(data)}.{name}");
     }
 
     /// <summary>srv-pgdata for /srv/pgdata. No two paths get the same name.</summary>

@@ -45,7 +45,7 @@ internal sealed class PostmasterProcess(
         lock (_holding)
         {
             LetGoOfListeners();
-            return _hold = ListenerHold.Take(tracker.Find(), DataDirectoryProcesses.RealPath(server.Options.DataDirectory), SayNotHeld);
+            return _hold = ListenerHold.Take(tracker.Find(), RealPath.Of(server.Options.DataDirectory), SayNotHeld);
         }
     }
 
@@ -117,13 +117,14 @@ internal sealed class PostmasterProcess(
 
     public async Task KillAsync(CancellationToken cancellationToken)
     {
-        if (tracker.Find() is not null)
+        var postmaster = tracker.Find();
+        if (postmaster is not null)
         {
             // Not for the remains of one that died by itself: until its poolers are paused they are not to be refused.
             LetGoOfListeners();
         }
 
-        await DataDirectoryProcesses.KillAllAsync(server.Options.DataDirectory, server.Time, cancellationToken);
+        await DataDirectoryProcesses.KillAllAsync(server.Options.DataDirectory, server.Time, cancellationToken, postmaster);
         await tracker.WaitUntilReapedAsync(cancellationToken);
         db.Forget();
     }

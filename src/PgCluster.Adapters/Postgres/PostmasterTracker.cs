@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
@@ -5,12 +6,59 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>Finds the postmaster of the data directory: a child of this process, or one that another process has started.</summary>
 internal sealed class PostmasterTracker(ServerInstance server)
 {
-    private Child? _child;
+    // After the exit of a postmaster, this process may still hold its sockets (see ListenerHold), and a failover must not wait.
+    private static readonly TimeSpan AfterExit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromMilliseconds(200);
 
-    internal ProcessIdentity? Find() =>
-        _child is { Identity.IsRunning: true } child
-            ? child.Identity
+    private Child? _child;
+    private Sighting? _last;
+
+    /// <summary>A postmaster that was found once is remembered until it exits, even if its directory is renamed.</summary>
+    internal ProcessIdentity? Find()
+    {
+        var found = _child is { Identity.IsRunning: true } child ? child.Identity
+            : _last is { Postmaster.IsRunning: true } last ? last.Postmaster
             : DataDirectoryProcesses.FindPostmaster(server.Options.DataDirectory);
+        if (found is { } postmaster)
+        {
+            _last = new Sighting(postmaster, server.Time.GetTimestamp());
+        }
+
+        return found;
+    }
+
+    /// <summary>True if the node's port accepts connections although no postmaster is found.</summary>
+    internal async Task<bool> IsPortTakenAsync(CancellationToken cancellationToken)
+    {
+        if (_last is { } last && server.Time.GetElapsedTime(last.At) < AfterExit)
+        {
+            return false;
+        }
+
+        using var limit = new TimeLimit(ConnectTimeout, server.Time, cancellationToken);
+        using var client = new TcpClient();
+        try
+        {
+            await client.ConnectAsync(server.Options.Host, server.Options.Port, limit.Token);
+            return Find() is null;
+        }
+        catch (Exception e) when (e is SocketException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        {
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// The evidence that a server may be running on the data directory although <see cref="Find"/> has found none, as when it is in another
+    /// PID namespace; null if there is no such evidence.
+    /// </summary>
+    internal async Task<string?> WhyMayBeRunningAsync(CancellationToken cancellationToken) =>
+        PostmasterFile.Read(server.Options.DataDirectory) is { } file && file.Pid != _last?.Postmaster.Pid
+        && await IsPortTakenAsync(cancellationToken)
+            ? FormattableString.Invariant($"postmaster.pid exists and port {server.Options.Port} accepts connections, but the agent ")
+                + $"finds no process in {server.Options.DataDirectory}; check nodes.data_directory, run the agent as the server's user "
+                + "and in its PID namespace, or stop the program on that port"
+            : null;
 
     /// <summary>Records a postmaster that this process has started.</summary>
     /// <param name="exit">Completes when the runtime has reaped it.</param>
@@ -27,4 +75,6 @@ internal sealed class PostmasterTracker(ServerInstance server)
         _child?.Exit.WaitAsync(cancellationToken) ?? Task.CompletedTask;
 
     private sealed record Child(ProcessIdentity Identity, Task Exit);
+
+    private sealed record Sighting(ProcessIdentity Postmaster, long At);
 }

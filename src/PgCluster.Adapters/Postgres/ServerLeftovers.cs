@@ -4,7 +4,7 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Waits for, or removes, the processes and lock files that a dead postmaster has left.</summary>
-internal sealed class ServerLeftovers(ServerInstance server, ServerSettings settings)
+internal sealed class ServerLeftovers(ServerInstance server, PostmasterTracker tracker, ServerSettings settings)
 {
     private static readonly TimeSpan LeftoverPoll = TimeSpan.FromMilliseconds(10);
 
@@ -14,6 +14,11 @@ internal sealed class ServerLeftovers(ServerInstance server, ServerSettings sett
     /// </summary>
     internal async Task ClearAsync(CancellationToken cancellationToken)
     {
+        if (await tracker.WhyMayBeRunningAsync(cancellationToken) is { } why)
+        {
+            throw server.Unavailable($"may be running: {why}");
+        }
+
         var began = server.Time.GetTimestamp();
         while (PostmasterFile.Read(server.Options.DataDirectory) is { } file && ProcessStat.Read(file.Pid) is { } stat)
         {

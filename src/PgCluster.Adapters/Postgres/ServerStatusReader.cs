@@ -19,7 +19,9 @@ internal sealed class ServerStatusReader(
     {
         if (tracker.Find() is not { } postmaster)
         {
-            return await ProbeDownAsync(cancellationToken);
+            return await tracker.WhyMayBeRunningAsync(cancellationToken) is { } why
+                ? new PostgresStatus { State = NodeState.Unknown, PortTaken = true, Evidence = $"PostgreSQL may be running: {why}" }
+                : await ProbeDownAsync(cancellationToken) with { PortTaken = await tracker.IsPortTakenAsync(cancellationToken) };
         }
 
         if (server.IsDeposed())

@@ -37,6 +37,5 @@ internal static class StaleLockFiles
 
     // The second line names the data directory. The file of another one may belong to a server in another container.
     private static bool IsStale(string text, string dataDirectory) => PostmasterFile.Parse(text) is null
-        || (text.Split('\n') is [_, { Length: > 0 } directory, ..]
-            && DataDirectoryProcesses.RealPath(directory) == DataDirectoryProcesses.RealPath(dataDirectory));
+        || (text.Split('\n') is [_, { Length: > 0 } directory, ..] && Posix.IsSameFile(directory, dataDirectory));
 }

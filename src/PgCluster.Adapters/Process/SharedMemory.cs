@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>System V shared memory that a killed program left behind.</summary>
+/// <summary>System V shared memory segments.</summary>
 internal static class SharedMemory
 {
     /// <summary>
@@ -11,24 +11,21 @@ internal static class SharedMemory
     /// </summary>
     /// <param name="id">Its identifier.</param>
     /// <param name="creatorPid">The process that made it.</param>
-    public static bool RemoveAbandoned(int id, int creatorPid)
+    public static bool RemoveAbandoned(int id, int creatorPid) => Find(id, creatorPid) is { Attached: 0 } && Posix.RemoveSharedMemory(id);
+
+    /// <summary>The key of a segment that this process has created; null if there is none, or no process is attached to it.</summary>
+    public static uint? KeyInUse(int id, int creatorPid) => Find(id, creatorPid) is { Attached: > 0 } segment ? segment.Key : null;
+
+    private static Segment? Find(int id, int creatorPid)
     {
         const string Table = "/proc/sysvipc/shm";
-        if (!File.Exists(Table))
-        {
-            return false;
-        }
+        var rows = (File.Exists(Table) ? File.ReadAllLines(Table) : [])
+            .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries)).ToList();
+        return rows.Skip(1).Where(row => Value(row, "shmid") == id && Value(row, "cpid") == creatorPid)
+            .Select(row => new Segment(unchecked((uint)Value(row, "key")), Value(row, "nattch"))).FirstOrDefault();
 
-        var lines = File.ReadAllLines(Table);
-        var columns = Split(lines[0]);
-        var (idColumn, creator, attached) =
-            (Array.IndexOf(columns, "shmid"), Array.IndexOf(columns, "cpid"), Array.IndexOf(columns, "nattch"));
-        return lines.Skip(1).Select(Split).Any(row =>
-                row[idColumn] == id.ToString(CultureInfo.InvariantCulture)
-                && row[creator] == creatorPid.ToString(CultureInfo.InvariantCulture)
-                && row[attached] == "0")
-            && Posix.RemoveSharedMemory(id);
-
-        static string[] Split(string line) => line.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        long Value(string[] row, string column) => long.Parse(row[Array.IndexOf(rows[0], column)], CultureInfo.InvariantCulture);
     }
+
+    private sealed record Segment(uint Key, long Attached);
 }

@@ -56,7 +56,6 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         }
 
         _guard!.UseWatchdog(config.Leader.Watchdog, config.Leader.WatchdogDevice, new LeaderTiming(config.Leader.Ttl));
-        _guard.MustFreeze = config.Leader.StandbyLease > TimeSpan.Zero;
         PoolerConfig[] poolers = [.. config.Poolers.Where(p => p.Keeper == self.Agent)];
         if (!poolers.SequenceEqual(_poolerConfigs))
         {

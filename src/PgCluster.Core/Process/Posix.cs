@@ -146,14 +146,26 @@ internal static partial class Posix
     internal static bool RemoveSharedMemory(int id) => SharedMemoryControl(id, RemoveIdentifier, 0) == 0;
 
     /// <summary>Whether two paths lead to one file or directory; false where one cannot be looked at.</summary>
-    internal static bool IsSameFile(string one, string other)
+    internal static bool IsSameFile(string one, string other) => Identify(one) is { } file && file == Identify(other);
+
+    /// <summary>The file or directory at a path; null if it is missing or inaccessible.</summary>
+    internal static FileIdentity? Identify(string path)
     {
-        // In struct statx the inode stands at 32, the device at 136.
+        // In struct statx the inode is at 32, and the device at 136. AT_STATX_DONT_SYNC does not wait for a hung file server.
         const uint Inode = 0x100;
-        Span<byte> first = stackalloc byte[256], second = stackalloc byte[256];
-        return Statx(CurrentDirectory, one, 0, Inode, ref first[0]) == 0 && Statx(CurrentDirectory, other, 0, Inode, ref second[0]) == 0
-            && first[32..40].SequenceEqual(second[32..40]) && first[136..144].SequenceEqual(second[136..144]);
+        const int DoNotSync = 0x4000;
+        Span<byte> buffer = stackalloc byte[256];
+        return Statx(CurrentDirectory, path, DoNotSync, Inode, ref buffer[0]) == 0
+            ? new FileIdentity(MemoryMarshal.Read<ulong>(buffer[136..]), MemoryMarshal.Read<ulong>(buffer[32..]))
+            : null;
     }
+
+    /// <summary>realpath(3); null if a component of the path is missing or inaccessible.</summary>
+    internal static string? Resolve(string path) => RealPath(path, 0);
+
+    // The marshaller frees the result.
+    [LibraryImport("libc", EntryPoint = "realpath", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial string? RealPath(string path, nint buffer);
 
     [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true)]
     private static partial long Syscall(long number, long first, long second, long third, long fourth);

@@ -16,11 +16,14 @@ internal static class FirstStartRule
     {
         var nodes = config.Nodes.Select(n => (n.Name, Report: reports.FirstOrDefault(r => r.Name == n.Name))).ToArray();
         var found = Names(nodes.Where(n => n.Report is { FoundRunning: true }));
+        var taken = Names(nodes.Where(n => n.Report is { Postgres.PortTaken: true }));
         var silent = Names(nodes.Where(n => n.Report is null));
         var unclear = Names(nodes.Where(n => n.Report is { Postgres.Data: DataDirectoryState.Unknown or DataDirectoryState.Other }));
         var servers = nodes.Where(n => n.Report is { Postgres.Data: DataDirectoryState.Cluster }).ToArray();
         var primaries = servers.Where(n => n.Report!.Postgres.Role != NodeRole.Standby).ToArray();
         return found.Length > 0 ? $"PostgreSQL on {found} was running before its agent started; run Initialize-PgCluster to adopt it"
+            : config.Patroni.Urls.Count > 0 ? "patroni.urls is set; run Initialize-PgCluster -FromPatroni to adopt the cluster"
+            : taken.Length > 0 ? $"a server that is not running in nodes.data_directory uses the port of {taken}"
             : silent.Length > 0 ? $"no agent has reported yet for {silent}"
             : unclear.Length > 0 ? $"the content of the data directory of {unclear} is not recognized"
             : servers.Length == 0 ? "no node has a database yet; run Initialize-PgCluster -New to create one"

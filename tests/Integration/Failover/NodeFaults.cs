@@ -70,6 +70,16 @@ internal static class NodeFaults
         }
     }
 
+    /// <summary>Reboots a standby. Meanwhile, moves the parent of its data directory and leaves a symbolic link in its place.</summary>
+    public static async Task MoveBelowLinkAsync(this ClusterLab lab, string node)
+    {
+        var parent = Path.Combine(lab.Info.Path, node);
+        await lab.PowerOffAsync(node);
+        Directory.Move(parent, parent + ".disk");
+        Directory.CreateSymbolicLink(parent, parent + ".disk");
+        await lab.PowerOnAsync(node);
+    }
+
     /// <summary>Starts a node's PostgreSQL as its administrator would.</summary>
     public static Task StartByHandAsync(this ClusterLab lab, string node) =>
         lab.RunAsync("pg_ctl", "start", "-D", lab.DataOf(node), "-l", Path.Combine(lab.Info.Path, node, "by-hand.log"));

@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Unit.Membership;
 public sealed class FirstStartRuleTests
 {
     // Each node: what its directory holds (c cluster, e empty, o other, u unknown), its role (p, s), its system identifier, and * when it
-    // was found running; "-" has not reported.
+    // was found running, ! when its port is taken; "-" has not reported.
     [Theory]
     [InlineData("cp1", "cs1", null)]
     [InlineData("cp1", "e", null)]
@@ -16,6 +16,7 @@ public sealed class FirstStartRuleTests
     [InlineData("cp1*", "cs1", "PostgreSQL on pg01 was running before its agent started; run Initialize-PgCluster to adopt it")]
     [InlineData("cp1", "cs1*", "PostgreSQL on pg02 was running before its agent started; run Initialize-PgCluster to adopt it")]
     [InlineData("cp1*", "-", "PostgreSQL on pg01 was running before its agent started; run Initialize-PgCluster to adopt it")]
+    [InlineData("cp1!", "cs1", "a server that is not running in nodes.data_directory uses the port of pg01")]
     [InlineData("cp1", "cp1", "pg01 and pg02 have the data directories of primaries, but a cluster can have only one")]
     [InlineData("cs1", "cs1", "pg01 and pg02 are standbys, and there is no primary")]
     [InlineData("cp1", "cs2", "pg01 and pg02 have different system identifiers")]
@@ -28,11 +29,20 @@ public sealed class FirstStartRuleTests
             ConfigTexts.Load(ConfigTexts.ThreeNodes).Config,
             [.. new[] { Report("pg01", first), Report("pg02", second) }.OfType<NodeReport>()]));
 
+    [Fact]
+    public void Agents_do_not_initialize_a_Patroni_cluster_whose_servers_are_down() => Assert.Contains(
+        "-FromPatroni",
+        FirstStartRule.WhyWait(
+            ConfigTexts.Load(ConfigTexts.ThreeNodes).Config with { Patroni = new() { Urls = ["http://pg01:8008"] } },
+            [Report("pg01", "cp1")!, Report("pg02", "cs1")!]),
+        StringComparison.Ordinal);
+
     private static NodeReport? Report(string name, string text) => text == "-" ? null : new NodeReport(
         name,
         new PostgresStatus
         {
             State = NodeState.Stopped,
+            PortTaken = text.EndsWith('!'),
             Data = text[0] switch
             {
                 'c' => DataDirectoryState.Cluster,

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Backups;
 
@@ -11,7 +12,7 @@ internal sealed class KeptDirectories(LocalPostgresOptions options)
     internal IEnumerable<KeptDirectory> NewestFirst()
     {
         var outside = new OutsideFiles(options.DataDirectory, options.HomeDirectory);
-        var data = new BackupLocation(DataDirectoryProcesses.RealPath(options.DataDirectory), "");
+        var data = new BackupLocation(RealPath.Of(options.DataDirectory), "");
         return
             from name in new[] { KeptWal.Prefix, Diverged, OldDataDirectory }
             from prefix in new[] { outside.PathOf(name), data.Named(name), (data with { Stays = false }).Named(name) }.Distinct()

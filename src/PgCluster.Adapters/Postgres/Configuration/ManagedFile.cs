@@ -18,7 +18,7 @@ internal sealed partial class ManagedFile
 
     internal ManagedFile(string path, OsAccount? owner, TimeProvider time)
     {
-        (Path, _owner, _time) = (DataDirectoryProcesses.RealPath(path), owner, time);
+        (Path, _owner, _time) = (System.IO.Path.GetFullPath(path), owner, time);
         using var rights = FileSystemIdentity.Of(owner);
         Bytes = File.Exists(Path) ? File.ReadAllBytes(Path) : [];
         Text = Encoding.UTF8.GetString(Bytes);

@@ -42,6 +42,9 @@ internal sealed partial record PostgresStatus
     /// <summary>True when the server answers the agent with an error, such as a refused login: it may be serving other clients.</summary>
     public bool RefusesAgent { get; init; }
 
+    /// <summary>True when the agent finds no postmaster, but the node's port accepts connections.</summary>
+    public bool PortTaken { get; init; }
+
     /// <summary>True while the postmaster is shutting down.</summary>
     public bool ShuttingDown { get; init; }
 
