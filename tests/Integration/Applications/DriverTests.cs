@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Npgsql;
-using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
@@ -25,7 +24,7 @@ public sealed class DriverTests
         await using var lab = new ServerTlsLab();
         await lab.InitializeAsync();
         await lab.TurnOnSslAsync();
-        await UseProductionTemplateAsync(lab);
+        await lab.UseProductionTemplateAsync();
         var checks = await lab.Cluster.CheckAsync(Token);
         Assert.DoesNotContain(checks, c => c.Status != CheckStatus.Passed && c.Evidence.Contains("pooler", StringComparison.Ordinal));
         Assert.Contains(checks, c => c.Name == "PreparedStatements");
@@ -78,36 +77,6 @@ public sealed class DriverTests
             await lab.WaitUntilSoundAsync();
             var (primary, since) = (lab.Config.Node(await lab.PrimaryAsync()), Stopwatch.GetTimestamp());
             await Task.WhenAll(all.Select(writers => writers.UntilAllWriteAsync(primary.Host, primary.Port, since)));
-        }
-    }
-
-    private static async Task UseProductionTemplateAsync(ClusterLab lab)
-    {
-        var config = lab.Config with { Postgres = lab.Config.Postgres with { CaFile = lab.Config.Tls.CaFile } };
-        foreach (var pooler in config.Poolers)
-        {
-            await ReplaceAsync(pooler);
-            lab.Process("pgbouncer-" + pooler.Name).Signal(UnixSignal.Hangup);
-        }
-
-        await Poll.UntilAsync(
-            "the poolers have read the template",
-            async () =>
-                (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.Settings?.MaxClientConnections == ProductionTemplate.MaxClients));
-
-        async Task ReplaceAsync(PoolerConfig pooler)
-        {
-            var running = PgBouncerFile.Read(await File.ReadAllTextAsync(pooler.ConfigFile, Token), pooler.ConfigFile).Entries;
-            File.CreateSymbolicLink(ProductionTemplate.AuthFile(pooler), running.Single(e => e.Name == "auth_file").Value);
-            await File.WriteAllTextAsync(
-                ProductionTemplate.HbaFile(pooler), "local all all scram-sha-256\nhostssl all all 127.0.0.1/32 scram-sha-256\n", Token);
-
-            // The playground finds its PgBouncer by the pidfile.
-            var pidFile = $"pidfile = {running.Single(e => e.Name == "pidfile").Value}\n";
-            await File.WriteAllTextAsync(
-                pooler.TemplateFile, ProductionTemplate.Text(config, pooler, PgBouncerServer.Version) + pidFile, Token);
-            await File.WriteAllTextAsync(
-                pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, PgBouncerServer.Version) + pidFile, Token);
         }
     }
 }

@@ -1,0 +1,72 @@
+using Npgsql;
+using PgCluster.Adapters.PgBouncer;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Failover;
+
+/// <summary>Extends the TLS of a playground, which covers etcd and the agents, to PostgreSQL and PgBouncer.</summary>
+internal static class ProductionTls
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    /// <summary>Gives the poolers the template of a real host, with TLS to clients and servers.</summary>
+    public static async Task UseProductionTemplateAsync(this ClusterLab lab)
+    {
+        var config = lab.Config with { Postgres = lab.Config.Postgres with { CaFile = lab.Config.Tls.CaFile } };
+        foreach (var pooler in config.Poolers)
+        {
+            await ReplaceAsync(pooler);
+            lab.Process("pgbouncer-" + pooler.Name).Signal(UnixSignal.Hangup);
+        }
+
+        await Poll.UntilAsync(
+            "the poolers have read the template",
+            async () =>
+                (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.Settings?.MaxClientConnections == ProductionTemplate.MaxClients));
+
+        async Task ReplaceAsync(PoolerConfig pooler)
+        {
+            var running = PgBouncerFile.Read(await File.ReadAllTextAsync(pooler.ConfigFile, Token), pooler.ConfigFile).Entries;
+            File.CreateSymbolicLink(ProductionTemplate.AuthFile(pooler), running.Single(e => e.Name == "auth_file").Value);
+            await File.WriteAllTextAsync(
+                ProductionTemplate.HbaFile(pooler), "local all all scram-sha-256\nhostssl all all 127.0.0.1/32 scram-sha-256\n", Token);
+
+            // The playground finds its PgBouncer by the pidfile.
+            var pidFile = $"pidfile = {running.Single(e => e.Name == "pidfile").Value}\n";
+            await File.WriteAllTextAsync(
+                pooler.TemplateFile, ProductionTemplate.Text(config, pooler, PgBouncerServer.Version) + pidFile, Token);
+            await File.WriteAllTextAsync(
+                pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, PgBouncerServer.Version) + pidFile, Token);
+        }
+    }
+
+    /// <summary>Sets ssl = on in every server, and returns when each accepts a TLS connection.</summary>
+    public static async Task TurnOnSslAsync(this ClusterLab lab)
+    {
+        foreach (var node in lab.Config.Nodes)
+        {
+            await File.AppendAllTextAsync(
+                Path.Combine(node.DataDirectory, "postgresql.conf"),
+                $"ssl = on\nssl_cert_file = '{lab.Config.Tls.CertFile}'\nssl_key_file = '{lab.Config.Tls.KeyFile}'\n",
+                Token);
+            lab.Postmaster(node.Name).Signal(UnixSignal.Hangup);
+            await Poll.UntilAsync($"{node.Name} offers TLS", () => OffersTlsAsync(lab, node.Port));
+        }
+    }
+
+    private static async Task<bool> OffersTlsAsync(ClusterLab lab, int port)
+    {
+        try
+        {
+            await using var connection = new NpgsqlConnection($"{lab.ConnectionString("app")};Port={port};SSL Mode=Require");
+            await connection.OpenAsync(Token);
+            return true;
+        }
+        catch (NpgsqlException)
+        {
+            return false;
+        }
+    }
+}

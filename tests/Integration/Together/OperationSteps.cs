@@ -1,0 +1,110 @@
+using PgCluster.Tests.Integration.Backups;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Settings;
+
+namespace PgCluster.Tests.Integration.Together;
+
+/// <summary>What an operator does. Every operation must succeed on a cluster whose checks pass.</summary>
+internal static class OperationSteps
+{
+    private const string Actor = "it@here";
+
+    public static IReadOnlyList<Step> All { get; } =
+    [
+        new("planned failover to the standby", s => RunAsync(s.Lab.Cluster.PrepareAsync(FailoverOf(s), Token))) { MovesPrimary = true },
+        new("scheduled failover to the standby", ScheduleFailoverAsync) { MovesPrimary = true },
+        new("restart of the node", s => RunAsync(s.Lab.Cluster.PrepareAsync(new RestartRequest { Nodes = [s.Node] }, Token)))
+        {
+            MovesPrimary = true,
+        },
+        new("drain of the node", DrainAsync) { MovesPrimary = true },
+        new("maintenance mode", SuspendClusterAsync),
+        new("setting with a reload", s => ChangeAsync(s, SettingsLab.Set(("work_mem", s.Lab.WorkMem = $"{5 + s.Number}MB")))),
+        new("setting with a restart", s => ChangeAsync(s, SettingsLab.Set(("max_connections", $"{200 + (s.Number % 7)}"))))
+        {
+            MovesPrimary = true,
+        },
+        new("access rule", s => ChangeAsync(s, new() { AddRules = [$"host all all 127.9.{s.Number / 256}.{s.Number % 256}/32 reject"] })),
+        new("option of the node", SetWeightAsync),
+        new("reload of the node's agent", s => ReloadAsync(s.Lab, "agent-" + s.Node)),
+        new("reload of the node's proxy", s => ReloadAsync(s.Lab, "proxy-" + s.Node)),
+        new("reinitialization of the standby", ReinitializeAsync),
+        new("full backup", s => s.Lab.BackUpAsync()) { ExcludesBackup = true },
+        new("test restore", TestRestoreAsync),
+        new("restore", RestoreAsync) { InterruptsClients = true, MovesPrimary = true },
+    ];
+
+    private static CancellationToken Token => ClusterLab.Token;
+
+    public static async Task ReloadAsync(ClusterLab lab, string daemon)
+    {
+        var old = lab.Process(daemon);
+        await lab.StartAgainAsync(daemon);
+        await Poll.UntilAsync($"the old {daemon} has exited", () => !old.IsRunning, BackupLab.Patience);
+    }
+
+    private static async Task RunAsync<T>(Task<T> planned)
+        where T : IOperation => await BackupLab.SucceedAsync(await planned);
+
+    private static FailoverRequest FailoverOf(Scene s) => new() { Target = s.Standby };
+
+    private static Task ChangeAsync(Scene s, SettingsRequest request) => RunAsync(s.Lab.Cluster.PrepareAsync(request, Token));
+
+    private static Task ReinitializeAsync(Scene s) =>
+        RunAsync(s.Lab.Cluster.PrepareAsync(new RepairRequest { Node = s.Standby, Method = RepairMethod.Clone }, Token));
+
+    private static async Task SetWeightAsync(Scene s)
+    {
+        await RunAsync(s.Lab.Cluster.PrepareAsync(new SetNodeRequest { Name = s.Node, Weight = s.Number }, Token));
+        await s.Lab.WaitUntilLedAsync();
+    }
+
+    private static async Task TestRestoreAsync(Scene s)
+    {
+        var result = await s.Lab.TestAsync();
+        Assert.True(result.Passed, result.Error);
+    }
+
+    private static async Task ScheduleFailoverAsync(Scene s)
+    {
+        var (due, _) = await s.Lab.Cluster.PlanScheduleAsync(FailoverOf(s), TimeProvider.System.GetUtcNow().AddSeconds(3), Token);
+        await s.Lab.Cluster.ScheduleAsync(due, Token);
+        OperationReport? report = null;
+        await Poll.UntilAsync("the failover is in the history", async () =>
+            (report = (await s.Lab.Cluster.GetHistoryAsync(Token)).FirstOrDefault(r => r.Id == due.Id)) is not null);
+        Assert.True(report!.Outcome == OperationOutcome.Succeeded, report.Error);
+    }
+
+    private static async Task DrainAsync(Scene s)
+    {
+        await RunAsync(s.Lab.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = s.Node, Drain = true, Why = "patching" }, Token));
+        Assert.NotEqual(s.Node, await s.Lab.PrimaryAsync());
+        await s.Lab.UntilReportedAsync("patching", CheckStatus.Warning);
+        await s.Lab.Cluster.ResumeNodeAsync(s.Node, Actor, Token);
+    }
+
+    private static async Task SuspendClusterAsync(Scene s)
+    {
+        await s.Lab.Cluster.SuspendAsync(TimeSpan.FromMinutes(10), "network work", Actor, force: false, Token);
+        await s.Lab.UntilReportedAsync("network work", CheckStatus.Warning);
+        await ReloadAsync(s.Lab, "agent-" + s.Primary);
+        await s.Lab.Cluster.ResumeAsync(Actor, force: false, Token);
+    }
+
+    /// <summary>About half of the restores stay uncompleted during the next steps.</summary>
+    private static async Task RestoreAsync(Scene s)
+    {
+        var kept = s.Ledger.Acknowledged;
+        var target = await s.Lab.NowAsync();
+        await s.Lab.WriteAsync("CREATE TABLE mistake ()");
+        await s.Lab.RestoreAsync(target);
+        s.Ledger.KeepOnly(kept);
+        await s.Lab.UntilAllAsync("SELECT to_regclass('mistake') IS NULL", "True");
+        await s.Lab.UntilNoRequestAsync();
+        if (s.Number % 2 == 0)
+        {
+            await s.Lab.Cluster.CompleteRestoreAsync(Token);
+        }
+    }
+}

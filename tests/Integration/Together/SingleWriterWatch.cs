@@ -1,0 +1,46 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Tests.Integration.Together;
+
+/// <summary>Queries every server directly, and fails if a primary still responds after a newer primary has responded.</summary>
+internal sealed class SingleWriterWatch(TogetherLab lab)
+{
+    private const string TimelineSql = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) WHERE NOT pg_is_in_recovery()";
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
+
+    private volatile Primary _newest = new("", 0);
+
+    public Task WatchAsync(CancellationToken stop) => Task.WhenAll(lab.Config.Nodes.Select(node => WatchAsync(node, stop)));
+
+    private async Task WatchAsync(NodeConfig node, CancellationToken stop)
+    {
+        await using var server = new PostgresConnection(
+            new() { NodeName = node.Name, Port = node.Port, DataDirectory = node.DataDirectory, PassFile = lab.Info.PasswordFile },
+            TimeProvider.System, NullLogger.Instance, "it");
+        while (!stop.IsCancellationRequested)
+        {
+            var before = _newest;
+            try
+            {
+                if (await server.ScalarAsync(TimelineSql, TimeSpan.FromSeconds(1), CancellationToken.None) is { } timeline
+                    && new Primary(node.Name, Convert.ToInt32(timeline, 16)) is var seen && seen != before)
+                {
+                    Assert.True(seen.Timeline > before.Timeline, $"two writers: {seen} responded after {before}");
+                    _newest = seen;
+                }
+            }
+            catch (Exception e) when (e is NpgsqlException or TimeoutException)
+            {
+                // A server that is down or frozen accepts no writes.
+            }
+
+            await Task.Delay(Interval, CancellationToken.None);
+        }
+    }
+
+    private sealed record Primary(string Node, int Timeline);
+}

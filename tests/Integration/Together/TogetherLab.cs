@@ -1,0 +1,74 @@
+using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Backups;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Roles;
+using PgCluster.Tests.Integration.Settings;
+
+namespace PgCluster.Tests.Integration.Together;
+
+/// <summary>Four nodes with the shipped settings, TLS, backups, managed settings, a cascade and linked directories.</summary>
+internal sealed class TogetherLab : BackupLab
+{
+    private const string Middle = "pg03";
+    private const string Leaf = "pg04";
+
+    /// <summary>The managed value that every node must have.</summary>
+    public string WorkMem { get; set; } = "5MB";
+
+    protected override int Nodes => 4;
+
+    protected override bool Tls => true;
+
+    // Only paths differ from a new cluster.
+    protected override Dictionary<string, string> Settings =>
+        new() { ["backup.passphrase_file"] = PassphraseFile, ["agent.handoff_directory"] = Path.Combine(Home, "run") };
+
+    public override async ValueTask InitializeAsync()
+    {
+        await base.InitializeAsync();
+        await this.TurnOnSslAsync();
+        await this.UseProductionTemplateAsync();
+        await this.MoveBelowLinkAsync("pg02");
+        await this.MoveBelowLinkAsync(Leaf);
+        await this.SettledNodesAsync();
+        await SucceedAsync(await Cluster.PrepareAsync(SettingsLab.Set(("work_mem", WorkMem)), Token));
+        await this.SetAsync(new() { Name = Leaf, ReplicateFrom = [Middle] });
+    }
+
+    /// <summary>Waits until the cluster has its full redundancy, and no check fails. Returns the primary.</summary>
+    public async Task<string> UntilHealthyAsync()
+    {
+        string? problem = null;
+        try
+        {
+            await Poll.UntilAsync("the cluster is healthy", async () => (problem = await FindProblemAsync()) is null, Patience);
+        }
+        catch (TimeoutException e)
+        {
+            throw new TimeoutException($"{e.Message} Last seen: {problem}", e);
+        }
+
+        return await PrimaryAsync();
+    }
+
+    /// <summary>Waits until Test-PgCluster reports a problem that contains this text.</summary>
+    public Task UntilReportedAsync(string text, CheckStatus status = CheckStatus.Failed) => Poll.UntilAsync(
+        $"a check with status {status} reports '{text}'",
+        async () => (await Cluster.CheckAsync(Token)).Any(c => c.Status == status && c.Evidence.Contains(text, StringComparison.Ordinal)));
+
+    private async Task<string?> FindProblemAsync()
+    {
+        // Every probe of a cluster with TLS costs processor time that the agents need.
+        await Task.Delay(TimeSpan.FromMilliseconds(300), Token);
+        var primary = (await Store.GetLeaderAsync(Token))?.Node;
+        var nodes = await Cluster.GetNodesAsync(Token);
+        return !nodes.All(IsInPlace) ? string.Join("; ", nodes.Select(n => $"{n.Name} {n.Role} {n.State} {n.Upstream} {n.Evidence}"))
+            : await this.RecordedAsync() is not { Count: > 0, Previous: null, Standbys.Count: > 1 } ? "the synchronous list is changing"
+            : await FailedAsync("") is { Length: > 0 } failed ? failed
+            : null;
+
+        bool IsInPlace(ClusterNode node) => node.State == NodeState.Running && node.Timeline == nodes[0].Timeline
+            && (node.Name == primary ? node.Role == NodeRole.Primary : node.Upstream == (node.Name == Leaf ? Middle : primary));
+    }
+}
