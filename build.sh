@@ -12,7 +12,7 @@ usage: ./build.sh TASK
 
   demo [--json]   Run a planned failover under sixteen writers on a local three-node cluster. With --json, end with one JSON object.
   test            Test every feature once, on real servers and in a real PowerShell. The last line is "Total: …".
-    --all           Run all tests except the soak tests, and one round of every benchmark.
+    --all [PART …]  Run all tests except the soak tests, and one round of every benchmark, or only these parts of that.
     --soak          Run only the long-running tests.
     --for AREA …    Run all tests of these areas, for example Failover.
     --changed       Run the quick tests, and all tests of the areas that differ from the main branch.
@@ -191,7 +191,8 @@ need_servers() {
     # shellcheck disable=SC2046 # one word a package
     install_optional 'the tests against @grpc/grpc-js' $(missing_for_grpc)
     # shellcheck disable=SC2046 # one word a package
-    [ "$task" != test ] || install_stopped 'the tests with a real Pacemaker' $(missing_for_pacemaker)
+    [ "$task" != test ] || install_stopped 'the tests with Pacemaker and Patroni' \
+        $(missing_for_pacemaker) $(uninstalled patroni python3-etcd python3-idna python3-psycopg2)
 }
 
 # Only the tests that look at reports, the live view and the alert rules want these, and the quick run has none of them.
@@ -210,12 +211,12 @@ need_viewers() {
     fi
 }
 
-# The tests on real hosts, with real drivers and with Patroni need these, and the quick run has none of them.
+# The tests on real hosts, with real drivers and with HAProxy need these, and the quick run has none of them.
 # shellcheck disable=SC2046 # one word a package
 need_hosts_and_drivers() {
     install_optional 'the tests on real hosts and with real drivers' \
         $(uninstalled debootstrap dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg)
-    install_stopped 'the tests with Patroni and HAProxy' $(uninstalled patroni python3-etcd python3-idna python3-psycopg2 haproxy)
+    install_stopped 'the tests with HAProxy' $(uninstalled haproxy)
 }
 
 # --- PowerShell ------------------------------------------------------------------------------------------------------------------------
@@ -253,7 +254,7 @@ export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=200
 
 # A word too many is said before anything is installed.
 case "$*" in
-    demo | 'demo --json' | build | pack | install | 'install --scope '* | clean | test | 'test --all' | 'test --soak' | 'test --changed' | 'test --for '* | 'test --servers '*) ;;
+    demo | 'demo --json' | build | pack | install | 'install --scope '* | clean | test | 'test --all' | 'test --all '* | 'test --soak' | 'test --changed' | 'test --for '* | 'test --servers '*) ;;
     '' | help | -h | --help)
         usage
         exit 0
@@ -275,8 +276,8 @@ case $task in
     test | demo)
         need_dotnet
         need_servers
-        case "$*" in 'test --all' | 'test --for'*' '[Pp]ictures*) need_viewers ;; esac
-        case "$*" in 'test --all' | 'test --changed' | 'test --for '*) need_hosts_and_drivers ;; esac
+        case "$*" in 'test --all' | 'test --all '*monitoring* | 'test --for'*' '[Pp]ictures*) need_viewers ;; esac
+        case "$*" in 'test --all'* | 'test --changed' | 'test --for '*) need_hosts_and_drivers ;; esac
         # shellcheck disable=SC2046 # one word a package
         install_optional 'the native agent' $(missing_for_native)
         if found=$(find_pwsh); then

@@ -1,13 +1,9 @@
-using System.Globalization;
-
 namespace PgCluster.Build;
 
 /// <summary>One short round of every benchmark: whether each still runs and finds its clusters sound. Its times say nothing here.</summary>
 sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, string> environment, TextWriter log)
 {
     const int TooSlow = 3;
-
-    static readonly TimeSpan Budget = TimeSpan.FromMinutes(8);
 
     // The fault suite is a soak of its own, and one fault shows that it runs.
     static readonly Dictionary<string, string[]> Arguments = new(StringComparer.Ordinal)
@@ -24,36 +20,28 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
         ["Unplanned"] = ["--rounds", "1", "--warmup", "2", "--contender", "ours"],
     };
 
-    /// <summary>Runs them two at a time.</summary>
-    public async Task<SuiteResult> RunAsync(CancellationToken cancellationToken)
+    /// <summary>Runs them one at a time, because several have short leases.</summary>
+    /// <param name="timeLeft">The time that remains for all of them.</param>
+    public async Task<SuiteResult> RunAsync(Func<TimeSpan> timeLeft, CancellationToken cancellationToken)
     {
         log.WriteLine("== bench");
-        var projects = Directory.EnumerateFiles(repository.Path("bench"), "*.csproj", SearchOption.AllDirectories)
-            .Select(f => Path.GetFileNameWithoutExtension(f)!).Order(StringComparer.Ordinal).ToArray();
-        var failures = new string?[projects.Length];
-        await Parallel.ForAsync(
-            0, projects.Length, new ParallelOptions { MaxDegreeOfParallelism = 2, CancellationToken = cancellationToken },
-            async (i, token) => failures[i] = await FailureOfAsync(projects[i], token));
-        return failures.OfType<string>()
-            .Aggregate(new SuiteResult("bench", failures.Count(f => f is null), 0, 0), (result, failure) => result.And(failure));
-    }
-
-    /// <summary>Runs one; null when it ended well.</summary>
-    async Task<string?> FailureOfAsync(string project, CancellationToken cancellationToken)
-    {
-        if (!Arguments.TryGetValue(project, out var arguments))
+        var result = new SuiteResult("bench", 0, 0, 0);
+        foreach (var project in Directory.EnumerateFiles(repository.Path("bench"), "*.csproj", SearchOption.AllDirectories)
+            .Select(f => Path.GetFileNameWithoutExtension(f)!).Order(StringComparer.Ordinal))
         {
-            return $"{project} has no arguments for a short round: add them to build/BenchRound.cs";
+            log.WriteLine($"-- {project}");
+            var program = Path.Combine(repository.Output(project), $"PgCluster.Bench.{project}.dll");
+            result = !Arguments.TryGetValue(project, out var arguments)
+                ? result.And($"{project} has no arguments for a short round: add them to build/BenchRound.cs")
+                : await Tool.RunAsync(program, arguments, log, timeLeft(), cancellationToken, environment) switch
+                {
+                    0 => result with { Passed = result.Passed + 1 },
+                    TooSlow => result with { Passed = result.Passed + 1, Notes = [.. result.Notes, $"{project} missed a speed target"] },
+                    null => result.And($"{project} did not finish within the timeout of the part"),
+                    var exit => result.And($"{project} ended with exit code {exit}"),
+                };
         }
 
-        log.WriteLine($"-- {project}");
-        return await Tool.RunAsync(
-            Path.Combine(repository.Output(project), $"PgCluster.Bench.{project}.dll"), arguments, log, Budget, cancellationToken,
-            environment) switch
-        {
-            0 or TooSlow => null,
-            null => $"{project} did not finish within {Budget.TotalMinutes.ToString(CultureInfo.InvariantCulture)} minutes",
-            var exit => $"{project} ended with exit code {exit}",
-        };
+        return result;
     }
 }

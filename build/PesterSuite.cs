@@ -31,19 +31,10 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log, bo
             };
         }
 
-        return await RunAsync(pwsh, name, files, budget, cancellationToken) with
-        {
-            Repeat = failed => RunAsync(pwsh, name, files.Where(f => failed.Contains(Path.GetFileName(f))), budget, cancellationToken),
-        };
-    }
-
-    async Task<SuiteResult> RunAsync(
-        string program, string name, IEnumerable<string> files, TimeSpan budget, CancellationToken cancellationToken)
-    {
         var report = repository.Path("artifacts", "test-results", name + ".json");
         Directory.CreateDirectory(Path.GetDirectoryName(report)!);
         File.Delete(report);
-        var words = isBehind ? Tool.Behind(program) : [program];
+        var words = isBehind ? Tool.Behind(pwsh) : [pwsh];
         var exit = await Tool.RunAsync(
             words[0],
             [
@@ -57,7 +48,7 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log, bo
             : new SuiteResult(name, 0, 0, 0);
         return exit switch
         {
-            null => result.And(string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes} minutes")),
+            null => result.And(string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes:0.#} minutes")),
             not 0 when result.Failed == 0 =>
                 result.And(string.Create(CultureInfo.InvariantCulture, $"ended with exit code {exit} although no test failed")),
             _ => result,

@@ -41,8 +41,8 @@ try
             {
                 var selection = await TestSelection.ParseAsync(words, repository, log, cancelled.Token);
                 await BuildAsync(
-                    selection.Depth == TestDepth.All ? "PgCluster.slnx" : "build/Tests.slnf",
-                    words.Count == 0 ? Tool.WithoutAnalyzers : []);
+                    selection.Parts.Contains(TestPart.Bench) ? "PgCluster.slnx" : "build/Tests.slnf",
+                    words is [] or ["--all", ..] ? Tool.WithoutAnalyzers : []);
                 return await new Suites(repository, pwsh, selection, log).RunAsync(cancelled.Token) ? 0 : 1;
             }
             catch (BuildException e)

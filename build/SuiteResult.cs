@@ -16,19 +16,16 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
     const int LongestLine = 2000;
 
     /// <summary>What failed.</summary>
-    public IReadOnlyList<Failure> Failures { get; init; } = [];
+    public IReadOnlyList<string> Failures { get; init; } = [];
 
-    /// <summary>What failed first and passed when it was run alone. It counts as passed.</summary>
-    public IReadOnlyList<Failure> Unstable { get; init; } = [];
+    /// <summary>What is reported without being a failure, such as a missed speed target.</summary>
+    public IReadOnlyList<string> Notes { get; init; } = [];
 
     /// <summary>What did not run, and why.</summary>
     public IReadOnlyList<NotRun> NotRun { get; init; } = [];
 
     /// <summary>The slowest parts: classes, or files.</summary>
     public IReadOnlyList<(string Name, double Seconds)> Slowest { get; init; } = [];
-
-    /// <summary>Runs these parts of the suite again; null where nothing ran.</summary>
-    public Func<IEnumerable<string>, Task<SuiteResult>>? Repeat { get; init; }
 
     /// <summary>A suite that broke before it could count.</summary>
     public static SuiteResult Broken(string name, string why) => new SuiteResult(name, 0, 0, 0).And(why);
@@ -42,11 +39,7 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
         var errors = report.Descendants("error").ToList();
         return new SuiteResult(name, tests["Pass"].Count(), tests["Fail"].Count() + errors.Count, tests["Skip"].Count())
         {
-            Failures =
-            [
-                .. tests["Fail"].Select(t => FailureOf(t, $"{(string?)t.Attribute("type")}.{(string?)t.Attribute("method")}")),
-                .. errors.Select(e => FailureOf(e, null)),
-            ],
+            Failures = [.. tests["Fail"].Concat(errors).Select(FailureOf)],
             NotRun =
             [
                 .. tests["Skip"]
@@ -65,14 +58,14 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
                 .ToList();
         return new SuiteResult(name, files.Sum(f => f.Passed), files.Sum(f => f.Failed), files.Sum(f => f.Skipped))
         {
-            Failures = [.. files.SelectMany(f => f.Failures.Select(text => new Failure(text, f.File)))],
+            Failures = [.. files.SelectMany(f => f.Failures)],
             NotRun = [.. files.SelectMany(f => f.NotRun).Select(n => new NotRun(n, "skipped by the test itself"))],
             Slowest = Longest(files.Select(f => (f.File, f.Seconds))),
         };
     }
 
     /// <summary>The same with one failure more, of the suite itself.</summary>
-    public SuiteResult And(string why) => this with { Failed = Failed + 1, Failures = [.. Failures, new Failure($"{Name}: {why}", null)] };
+    public SuiteResult And(string why) => this with { Failed = Failed + 1, Failures = [.. Failures, $"{Name}: {why}"] };
 
     /// <summary>The line people read.</summary>
     public override string ToString() =>
@@ -82,24 +75,18 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
         [.. parts.OrderByDescending(p => p.Seconds).Take(10)];
 
     /// <summary>The name and the message: whoever reads only the end of a long log sees why.</summary>
-    static Failure FailureOf(XElement test, string? method)
+    static string FailureOf(XElement test)
     {
         var failure = test.Element("failure");
         var said = string.Concat(failure?.Element("message")?.Value, "\n", failure?.Element("stack-trace")?.Value)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        return new Failure(
-            string.Join("\n    ", [(string?)test.Attribute("name") ?? "?", .. said.Take(MostLines).Select(Shortened)]), method);
+        return string.Join("\n    ", [(string?)test.Attribute("name") ?? "?", .. said.Take(MostLines).Select(Shortened)]);
     }
 
     static string Shortened(string line) => line.Length <= LongestLine ? line : string.Concat(line.AsSpan(0, LongestLine), " ...");
 
     sealed record PesterFile(string File, double Seconds, int Passed, int Failed, int Skipped, string[] Failures, string[] NotRun);
 }
-
-/// <summary>A failed test.</summary>
-/// <param name="Text">Its name, and below it what it said.</param>
-/// <param name="Part">The method or Pester file by which it is run again; null for what is no test.</param>
-sealed record Failure(string Text, string? Part);
 
 /// <summary>Something that was not run.</summary>
 /// <param name="Name">The test, or the file of tests.</param>

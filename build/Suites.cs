@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 
 namespace PgCluster.Build;
@@ -5,13 +6,16 @@ namespace PgCluster.Build;
 /// <summary>Runs the suites, says what each did and what was not run, and ends with one line that sums up.</summary>
 sealed class Suites(Repository repository, string? pwsh, TestSelection selection, TextWriter log)
 {
-    const int MostRepeated = 5;
-
-    bool NeedsDebianPackage => selection.Depth == TestDepth.All || selection.Areas.Contains("Install");
+    bool NeedsDebianPackage => selection.Areas.Concat(selection.Parts.SelectMany(p => p.Areas)).Any(a => a is "Install" or "Hosts");
 
     /// <summary>True when tests ran and none failed.</summary>
     public async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
+        if (new DirectoryInfo(repository.Path("artifacts", "test-results", "logs")) is { Exists: true } logs)
+        {
+            logs.Delete(recursive: true);
+        }
+
         if (selection.Servers is { } release)
         {
             return await RunWithServersAsync(release, await FindAgentAsync(cancellationToken), cancellationToken);
@@ -19,14 +23,27 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
 
         var packer = new Packer(repository, log);
         await packer.PackCmdletsAsync(cancellationToken);
-        var settled = new List<SuiteResult>();
-        foreach (var result in await new TestSchedule(repository, pwsh, selection, PrepareAgentAsync(packer, cancellationToken), log)
-            .RunAsync(cancellationToken))
+        var agent = PrepareAgentAsync(packer, cancellationToken);
+        var schedule = new TestSchedule(repository, pwsh, agent, log);
+        if (selection.Depth != TestDepth.All)
         {
-            settled.Add(await RepeatAsync(result));
+            return Report(await schedule.RunAsync(selection, cancellationToken));
         }
 
-        return Report(settled);
+        await agent;
+        var (results, verdicts) = (new List<SuiteResult>(), new List<string>());
+        foreach (var part in selection.Parts)
+        {
+            var clock = Stopwatch.StartNew();
+            var own = await schedule.RunAsync(part, cancellationToken);
+            own = own.Any(r => r.Passed + r.Failed + r.Skipped > 0) ? own : [SuiteResult.Broken(part.Name, "selected no test")];
+            var verdict = own.Any(r => r.Failed > 0) ? "FAILED" : own.Any(r => r.Passed > 0) ? "passed" : "NOT RUN";
+            results.AddRange(own);
+            verdicts.Add(FormattableString.Invariant($"part {part.Name}: {verdict} in {clock.Elapsed.TotalMinutes:0.0} min"));
+            log.WriteLine(verdicts[^1]);
+        }
+
+        return Report(results, verdicts);
     }
 
     /// <summary>
@@ -50,30 +67,16 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         return EnvironmentWith(agent);
     }
 
-    /// <summary>What failed in a quick run is run once more, alone: what passes then is named as unstable.</summary>
-    async Task<SuiteResult> RepeatAsync(SuiteResult result)
-    {
-        if (selection.Depth != TestDepth.Quick || result.Repeat is null || result.Failures.Count is 0 or > MostRepeated
-            || result.Failures.Any(f => f.Part is null))
-        {
-            return result;
-        }
-
-        log.WriteLine($"== {result.Name}: repeating the failed tests alone");
-        var again = await result.Repeat(result.Failures.Select(f => f.Part!).Distinct());
-        return again.Failed > 0 || again.Passed == 0
-            ? result
-            : result with { Passed = result.Passed + result.Failed, Failed = 0, Failures = [], Unstable = result.Failures };
-    }
-
     // Other servers change nothing for unit tests and cmdlets.
     async Task<bool> RunWithServersAsync(string release, string? agent, CancellationToken cancellationToken)
     {
-        var result = await new XunitSuite(repository, log)
-            .RunAsync("integration", "Integration", selection, selection.Budgets.Integration, EnvironmentWith(agent), cancellationToken)
+        var (xunit, budget, environment) = (new XunitSuite(repository, log), selection.Budgets.Integration, EnvironmentWith(agent));
+        var result = await xunit.RunAsync("integration", "Integration", selection, budget, environment, cancellationToken)
             ?? throw new BuildException("these areas have no integration tests");
-        result = await RepeatAsync(result);
-        var isSound = Report([result]);
+        var alone = (await xunit.RunAsync(
+            "short-leases", "Integration", selection with { ShortLeases = true }, budget, environment, cancellationToken))!;
+        var isSound = Report([result, alone]);
+        result = result with { Passed = result.Passed + alone.Passed, Skipped = result.Skipped + alone.Skipped };
         if (isSound && selection is { Depth: TestDepth.Quick or TestDepth.All, Areas.Count: 0 })
         {
             await new ServerTable(repository, log).WriteAsync(release, selection.Depth, result, cancellationToken);
@@ -93,7 +96,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         return false;
     }
 
-    bool Report(IReadOnlyList<SuiteResult> results)
+    bool Report(IReadOnlyList<SuiteResult> results, params List<string> verdicts)
     {
         foreach (var result in results)
         {
@@ -113,14 +116,14 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
                 }
             }
 
-            foreach (var failure in result.Unstable)
+            foreach (var note in result.Notes)
             {
-                log.WriteLine($"  UNSTABLE, passed when run alone: {failure.Text}");
+                log.WriteLine($"  note: {note}");
             }
 
             foreach (var failure in result.Failures)
             {
-                log.WriteLine($"  failed: {failure.Text}");
+                log.WriteLine($"  failed: {failure}");
             }
         }
 
@@ -132,6 +135,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
                     + "other versions of PostgreSQL, load, and a crash at each step are tested by --all.");
         }
 
+        verdicts.ForEach(log.WriteLine);
         log.WriteLine(Total(results));
         return results.Sum(r => r.Passed) > 0 && results.All(r => r.Failed == 0);
     }

@@ -11,13 +11,13 @@ static class TestAreas
     {
         ["module/"] = ["Module"],
         ["docs/reference/cmdlets/"] = ["Module"],
-        ["docs/how-to/backups.md"] = ["Install"],
-        ["docs/how-to/restore.md"] = ["Install"],
-        ["docs/how-to/certificates.md"] = ["Install"],
-        ["docs/tutorial/first-cluster.md"] = ["Install"],
-        ["docs/how-to/manual-setup.md"] = ["Install"],
+        ["docs/how-to/backups.md"] = ["Hosts", "Install"],
+        ["docs/how-to/restore.md"] = ["Hosts", "Install"],
+        ["docs/how-to/certificates.md"] = ["Hosts", "Install"],
+        ["docs/tutorial/first-cluster.md"] = ["Hosts", "Install"],
+        ["docs/how-to/manual-setup.md"] = ["Hosts", "Install"],
         ["examples/"] = ["Module", "Failover"],
-        ["packaging/"] = ["Install"],
+        ["packaging/"] = ["Hosts", "Install"],
         ["packaging/monitoring/"] = ["Pictures"],
         ["protos/"] = ["Grpc", "Failover", "Upgrade"],
         ["src/PgCluster.Adapters/"] = ["Failover"],
@@ -100,7 +100,7 @@ static class TestAreas
         ["Debian"] = ("Install", false),
         ["Examples"] = ("Module", false),
         ["Help"] = ("Module", true),
-        ["Hosts"] = ("Install", false),
+        ["Hosts"] = ("Hosts", false),
         ["Install"] = ("Install", true),
         ["LoadContext"] = ("Module", true),
         ["ManualSetup"] = ("Install", false),
@@ -135,11 +135,11 @@ static class TestAreas
             : throw new BuildException($"{file} has no area: add '{name}' to build/TestAreas.cs");
     }
 
-    /// <summary>All areas there are.</summary>
+    /// <summary>The areas of these test projects and of the Pester files.</summary>
     /// <param name="tests">The folder tests/.</param>
-    public static IReadOnlyCollection<string> All(string tests) =>
+    public static IReadOnlyCollection<string> All(string tests, params string[] projects) =>
     [
-        .. ((string[])["Unit", "Integration"]).SelectMany(p => Directory.EnumerateDirectories(Path.Combine(tests, p)))
+        .. projects.SelectMany(p => Directory.EnumerateDirectories(Path.Combine(tests, p)))
             .Select(d => Path.GetFileName(d)!)
             .Except(["Fixtures", "Support", "bin", "obj"])
             .Concat(Pester.Values.Select(p => p.Area)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal),
@@ -153,7 +153,7 @@ static class TestAreas
         if (file.StartsWith("tests/Pester/", StringComparison.Ordinal))
         {
             return file.EndsWith(".Tests.ps1", StringComparison.Ordinal) ? [OfPester(file).Area]
-                : file.StartsWith("tests/Pester/Hosts/", StringComparison.Ordinal) ? ["Install"]
+                : file.StartsWith("tests/Pester/Hosts/", StringComparison.Ordinal) ? ["Hosts", "Install"]
                 : ["Module"];
         }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Lane = System.Collections.Generic.IReadOnlyList<System.Func<System.Threading.Tasks.Task<PgCluster.Build.SuiteResult?>>>;
 
 namespace PgCluster.Build;
@@ -7,32 +8,47 @@ namespace PgCluster.Build;
 /// are always two lanes. The agent's compiler uses one processor: what needs no agent comes first.
 /// </summary>
 /// <param name="agent">Ends when the agent is there, with the variables of the tests that start it.</param>
-sealed class TestSchedule(
-    Repository repository, string? pwsh, TestSelection selection, Task<Dictionary<string, string>> agent, TextWriter log)
+sealed class TestSchedule(Repository repository, string? pwsh, Task<Dictionary<string, string>> agent, TextWriter log)
 {
     const string Pacemaker = "Pacemaker";
 
-    /// <summary>Runs all that is selected.</summary>
-    public async Task<IReadOnlyList<SuiteResult>> RunAsync(CancellationToken cancellationToken)
+    /// <summary>Runs the suites of one part of --all in turn.</summary>
+    public async Task<IReadOnlyList<SuiteResult>> RunAsync(TestPart part, CancellationToken cancellationToken)
+    {
+        var (xunit, pester) = (new XunitSuite(repository, log), new PesterSuite(repository, pwsh, log));
+        var (all, environment, clock) = (new TestSelection(TestDepth.All, []), await agent, Stopwatch.StartNew());
+        var areas = all with { Only = part.Areas };
+        var integration = part == TestPart.ShortLeases ? all with { ShortLeases = true } : areas;
+        SuiteResult?[] results =
+        [
+            part == TestPart.Rules ? await xunit.RunAsync("unit", "Unit", all, Left(), environment, cancellationToken) : null,
+            await xunit.RunAsync(part.Name, "Integration", integration, Left(), environment, cancellationToken),
+            await pester.RunAsync($"{part.Name}-pester", [.. areas.ForPester(pester.Files)], Left(), cancellationToken),
+            part == TestPart.Bench ? await new BenchRound(repository, environment, log).RunAsync(Left, cancellationToken) : null,
+        ];
+        return [.. results.OfType<SuiteResult>()];
+
+        TimeSpan Left() => TimeSpan.FromTicks(Math.Max(0, (TestPart.Timeout - clock.Elapsed).Ticks));
+    }
+
+    /// <summary>Runs any other selection. The tests with short leases come last, without neighbors.</summary>
+    public async Task<IReadOnlyList<SuiteResult>> RunAsync(TestSelection selection, CancellationToken cancellationToken)
     {
         var (xunit, pester) = (new XunitSuite(repository, log), new PesterSuite(repository, pwsh, log));
         var (earlyXunit, earlyPester) =
             (new XunitSuite(repository, log, isBehind: true), new PesterSuite(repository, pwsh, log, isBehind: true));
         var budgets = selection.Budgets;
-        var hasPacemaker = selection.Depth == TestDepth.All || selection.Areas.Contains(Pacemaker);
-        string[] early = selection.Depth is TestDepth.Quick or TestDepth.All ? [.. TestAreas.WithoutAgent] : [];
+        var hasPacemaker = selection.Areas.Contains(Pacemaker);
+        string[] early = selection.Depth == TestDepth.Quick ? [.. TestAreas.WithoutAgent] : [];
         var files = selection.ForPester(pester.Files).ToLookup(f => TestAreas.OfPester(f).Area == Pacemaker);
-
-        // Where Pester runs later, beside Pacemaker, a third collection of xunit has its place.
-        var integration = hasPacemaker ? selection with { Without = [.. early, Pacemaker], Slots = 3 } : selection with { Without = early };
+        var integration = selection with { Without = hasPacemaker ? [.. early, Pacemaker] : early };
         Lane engine =
         [
             () => earlyXunit.RunAsync("unit", "Unit", selection, budgets.Unit, new Dictionary<string, string>(), cancellationToken),
             () => earlyXunit.RunAsync(
                 "integration-without-agent", "Integration", integration with { Only = early, Without = [] }, budgets.Integration,
                 new Dictionary<string, string>(), cancellationToken),
-            async () =>
-                await xunit.RunAsync("integration", "Integration", integration, budgets.Integration, await agent, cancellationToken),
+            () => IntegrationAsync("integration", integration),
         ];
         Lane withoutAgent =
         [
@@ -41,20 +57,17 @@ sealed class TestSchedule(
         ];
         Lane module = [() => PesterAsync("pester", files[false].Where(f => !TestAreas.IsWithoutAgent(f)))];
 
-        // In turn, and a bench has a Pacemaker too: this machine can be connected to one network of hosts only. Pacemaker takes one
-        // processor, and its moves are late beside more than Pester.
+        // This machine can be connected to only one network of hosts, and Pacemaker needs a whole processor.
         Lane pacemaker =
         [
-            async () => await xunit.RunAsync(
-                "integration-pacemaker", "Integration", selection with { Only = [Pacemaker] }, budgets.Integration, await agent,
-                cancellationToken),
+            () => IntegrationAsync("integration-pacemaker", selection with { Only = [Pacemaker] }),
             () => PesterAsync("pester-pacemaker", files[true]),
-            async () =>
-                selection.Depth == TestDepth.All ? await new BenchRound(repository, await agent, log).RunAsync(cancellationToken) : null,
         ];
-        return hasPacemaker
-            ? [.. await SideBySideAsync(engine, withoutAgent), .. await SideBySideAsync(module, pacemaker)]
-            : await SideBySideAsync(engine, [.. withoutAgent, .. module]);
+        Lane alone = [() => IntegrationAsync("short-leases", selection with { ShortLeases = true }), .. hasPacemaker ? pacemaker : []];
+        return [.. await SideBySideAsync(engine, [.. withoutAgent, .. module]), .. await SideBySideAsync(alone)];
+
+        async Task<SuiteResult?> IntegrationAsync(string name, TestSelection these) =>
+            await xunit.RunAsync(name, "Integration", these, budgets.Integration, await agent, cancellationToken);
 
         async Task<SuiteResult?> PesterAsync(string name, IEnumerable<string> these)
         {

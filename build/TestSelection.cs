@@ -20,8 +20,11 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     /// <summary>The areas that other parts have.</summary>
     public IReadOnlyList<string> Without { get; init; } = [];
 
-    /// <summary>How many collections of xunit run at once; null for what the project says.</summary>
-    public int? Slots { get; init; }
+    /// <summary>True for the tests with the trait Lease=short, which run one at a time; false for all others.</summary>
+    public bool ShortLeases { get; init; }
+
+    /// <summary>The selected parts of --all.</summary>
+    public IReadOnlyList<TestPart> Parts { get; init; } = [];
 
     /// <summary>
     /// How long the unit, integration and Pester suites may take. All of them, and a build, fit into what continuous integration has.
@@ -41,15 +44,18 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     public static async Task<TestSelection> ParseAsync(
         IReadOnlyList<string> words, Repository repository, TextWriter log, CancellationToken cancellationToken)
     {
-        var areas = TestAreas.All(repository.Path("tests"));
+        var areas = TestAreas.All(repository.Path("tests"), "Unit", "Integration");
         switch (words)
         {
+            case ["--servers", _, "--all", _, ..]:
+                throw new BuildException("--servers does not take parts; use --all alone, or --for AREA");
             case ["--servers", "bookworm" or "trixie" or "sid", ..]:
                 return (await ParseAsync([.. words.Skip(2)], repository, log, cancellationToken)) with { Servers = words[1] };
             case []:
                 return new TestSelection(TestDepth.Quick, []);
-            case ["--all"]:
-                return new TestSelection(TestDepth.All, []);
+            case ["--all", ..]:
+                var parts = TestPart.Select([.. words.Skip(1)], TestAreas.All(repository.Path("tests"), "Integration"));
+                return new TestSelection(TestDepth.All, []) { Parts = parts };
             case ["--soak"]:
                 return new TestSelection(TestDepth.Soak, []);
             case ["--changed"]:
@@ -65,7 +71,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
                 return new TestSelection(TestDepth.Areas, found);
             default:
                 throw new BuildException(
-                    $"test does not take '{string.Join(' ', words)}'; it takes --all, --soak, --changed, or --for AREA, "
+                    $"test does not take '{string.Join(' ', words)}'; it takes --all [PART], --soak, --changed, or --for AREA, "
                         + $"before them --servers with bookworm, trixie or sid");
         }
     }
@@ -75,16 +81,17 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     /// <param name="repository">Has the folders of the areas.</param>
     public IReadOnlyList<string>? ForXunit(string project, Repository repository)
     {
+        var lease = ShortLeases ? "(Lease=short)" : "(Lease!=short)";
         var traits = Depth switch
         {
-            TestDepth.Quick => "[(Run!=all)&(Run!=soak)]",
-            TestDepth.All => "[Run!=soak]",
-            TestDepth.Soak => "[Run=soak]",
+            TestDepth.Quick => $"[(Run!=all)&(Run!=soak)&{lease}]",
+            TestDepth.All => $"[(Run!=soak)&{lease}]",
+            TestDepth.Soak => $"[(Run=soak)&{lease}]",
             _ => null,
         };
         var whole = Areas.Where(
             a => Directory.Exists(repository.Path("tests", project, a)) && Only?.Contains(a) != false && !Without.Contains(a));
-        List<string> queries = [.. whole.Select(a => $"/*/{Namespace(a)}/[Run!=soak]")];
+        List<string> queries = [.. whole.Select(a => $"/*/{Namespace(a)}/[(Run!=soak)&{lease}]")];
         if (traits is not null)
         {
             var others = string.Join('&', Without.Select(a => $"(!{Namespace(a)})"));
@@ -97,6 +104,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
             ? null
             : [
                 .. queries.SelectMany(q => (string[])["-filter", q]),
+                .. ShortLeases ? ["-parallel", "none"] : Array.Empty<string>(),
                 .. Depth == TestDepth.Soak ? ["-explicit", "on"] : Array.Empty<string>()
             ];
     }
@@ -104,7 +112,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     /// <summary>Those of the files in tests/Pester that run.</summary>
     public IEnumerable<string> ForPester(IEnumerable<string> files) => Depth switch
     {
-        TestDepth.All => files,
+        TestDepth.All => files.Where(f => Only?.Contains(TestAreas.OfPester(f).Area) != false),
         TestDepth.Soak => [],
         _ => files.Where(
             f => TestAreas.OfPester(f) is var (area, isQuick) && ((Depth == TestDepth.Quick && isQuick) || Areas.Contains(area))),

@@ -27,29 +27,16 @@ sealed class XunitSuite(Repository repository, TextWriter log, bool isBehind = f
         }
 
         log.WriteLine($"== {name}");
-        string[] slots = selection.Slots is { } count ? ["-maxThreads", count.ToString(CultureInfo.InvariantCulture)] : [];
-        return await RunAsync(name, project, selection.Servers, [.. filters, .. slots], budget, environment, cancellationToken) with
-        {
-            Repeat = methods => RunAsync(
-                name + "-again", project, selection.Servers, methods.SelectMany(m => (string[])["-method", m]), budget, environment,
-                cancellationToken),
-        };
-    }
-
-    async Task<SuiteResult> RunAsync(
-        string name, string project, string? servers, IEnumerable<string> filters, TimeSpan budget,
-        IReadOnlyDictionary<string, string> environment, CancellationToken cancellationToken)
-    {
         var report = repository.Path("artifacts", "test-results", name + ".xml");
         Directory.CreateDirectory(Path.GetDirectoryName(report)!);
         File.Delete(report);
         var program = Path.Combine(repository.Output(project), $"PgCluster.Tests.{project}.dll");
         string[] arguments = ["-noLogo", "-noColor", "-result-xml", report, .. filters];
-        string[] words = servers is not null ? [repository.Path("build", "servers.sh"), servers, "dotnet", program]
+        string[] words = selection.Servers is { } servers ? [repository.Path("build", "servers.sh"), servers, "dotnet", program]
             : isBehind ? Tool.Behind(program)
             : [program];
         var exit = await Tool.RunAsync(words[0], [.. words[1..], .. arguments], log, budget, cancellationToken, environment, ToReport);
-        var late = string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes} minutes");
+        var late = string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes:0.#} minutes");
         if (!File.Exists(report))
         {
             return SuiteResult.Broken(

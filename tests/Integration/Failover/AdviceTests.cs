@@ -5,6 +5,7 @@ namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>failover.mode = "advice": decides, records, does not act.</summary>
 [Trait("Run", "all")]
+[Trait("Lease", "short")]
 public sealed class AdviceTests(AdviceLab lab) : IClassFixture<AdviceLab>
 {
     private static CancellationToken Token => ClusterLab.Token;

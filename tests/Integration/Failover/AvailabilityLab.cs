@@ -5,7 +5,6 @@ public sealed class AvailabilityLab : ClusterLab
 {
     protected override Dictionary<string, string> Settings => new()
     {
-        ["synchronous.mode"] = "availability",
         ["synchronous.method"] = "first",
     };
 }

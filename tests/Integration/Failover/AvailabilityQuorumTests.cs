@@ -5,7 +5,8 @@ namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>synchronous.mode = availability: one failure after another.</summary>
 [Trait("Run", "all")]
-public sealed class AvailabilityQuorumTests(QuorumAvailabilityLab lab) : IClassFixture<QuorumAvailabilityLab>
+[Trait("Lease", "short")]
+public sealed class AvailabilityQuorumTests(ShortDeadlinesLab lab) : IClassFixture<ShortDeadlinesLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 

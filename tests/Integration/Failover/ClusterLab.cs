@@ -26,7 +26,7 @@ public class ClusterLab : IAsyncLifetime
     private readonly Dictionary<string, int> _pids = [];
     private PlaygroundManager _manager = null!;
 
-    /// <summary>Options of the cluster's configuration that are not the product's.</summary>
+    /// <summary>The options that differ from those of a new cluster. A lab that has any states the reason.</summary>
     protected virtual Dictionary<string, string> Settings => [];
 
     /// <summary>How many servers it has.</summary>
@@ -63,6 +63,7 @@ public class ClusterLab : IAsyncLifetime
 
     public virtual async ValueTask InitializeAsync()
     {
+        RequireNoNeighborsForShortLease();
         _manager = MakeManager();
         var options = new PlaygroundOptions
         {
@@ -101,6 +102,7 @@ public class ClusterLab : IAsyncLifetime
         await Cluster.DisposeAsync();
         await Store.DisposeAsync();
         Peers.Dispose();
+        TestResults.KeepLogs(Info.Path, $"{TestContext.Current.TestClass?.TestClassSimpleName ?? GetType().Name}-{Guid.NewGuid():N}");
         await _manager.RemoveAsync(_name, null, CancellationToken.None);
     }
 
@@ -352,6 +354,15 @@ public class ClusterLab : IAsyncLifetime
                 return false;
             }
         }
+    }
+
+    private void RequireNoNeighborsForShortLease()
+    {
+        var context = TestContext.Current;
+        Assert.False(
+            DurationText.TryParse(Settings.GetValueOrDefault("leader.ttl", "")) < NewClusterDefaults.Leader.Ttl
+                && (context.Test?.Traits ?? context.TestClass?.Traits ?? context.TestCollection?.Traits)?.ContainsKey("Lease") != true,
+            "a test that shortens leader.ttl needs the trait Lease=short, so that it runs without neighbors");
     }
 
     private static async Task<string[]> ReadAsync(int pid, string file) =>

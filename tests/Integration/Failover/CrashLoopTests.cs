@@ -4,6 +4,7 @@ namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>failover.primary_crash = restart: a server that does not live long has not come back.</summary>
 [Trait("Run", "all")]
+[Trait("Lease", "short")]
 public sealed class CrashLoopTests(RestartingLab lab) : IClassFixture<RestartingLab>
 {
     [Fact]

@@ -7,6 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>Where no node takes over by itself, a person sees to it.</summary>
+[Trait("Lease", "short")]
 public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab>
 {
     private static CancellationToken Token => ClusterLab.Token;

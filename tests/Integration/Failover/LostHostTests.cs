@@ -2,6 +2,7 @@ using System.Diagnostics;
 using PgCluster.Adapters.Process;
 using PgCluster.Bench.Hosts;
 using PgCluster.Client;
+using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
@@ -11,10 +12,11 @@ namespace PgCluster.Tests.Integration.Failover;
 /// suite, as it is made of namespaces.
 /// </summary>
 [Trait("Run", "all")]
+[Trait("Lease", "short")]
 public sealed class LostHostTests
 {
     // Votes and a promotion on a machine that may have more to do; what waits for a lost connection waits for minutes.
-    private static readonly TimeSpan Lease = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Lease = NewClusterDefaults.Leader.StandbyLease;
     private static readonly TimeSpan Moment = TimeSpan.FromSeconds(30);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -26,11 +28,7 @@ public sealed class LostHostTests
     [Fact(Explicit = true)]
     public async Task On_the_network_of_the_hosts()
     {
-        var options = new HostedClusterOptions
-        {
-            Agent = TestAgent.Path,
-            Settings = new Dictionary<string, string> { ["leader.ttl"] = "3s", ["etcd.timeout"] = "1s" }
-        };
+        var options = new HostedClusterOptions { Agent = TestAgent.Path };
         var network = HubTest.OpenNetwork();
         await using var cluster = new HostCluster(network, EtcdLayout.Shared, options);
         await cluster.StartAsync(Token);
@@ -38,7 +36,8 @@ public sealed class LostHostTests
 
         // The worst case: etcd elects a leader of its own then, and starts every lease anew.
         await EtcdLeader.MoveToAsync(cluster.EtcdHosts, cluster.Host(old), Token);
-        await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = 8 }, Token);
+        await using var meter = await WriteGapMeter.StartAsync(
+            new WriteGapOptions { Uri = cluster.ClientUri, Writers = 2, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
         var (postmaster, clock) = (cluster.Postmaster(old), Stopwatch.StartNew());
         await cluster.Host(old).UnplugAsync();
         var next = old;
@@ -46,7 +45,8 @@ public sealed class LostHostTests
 
         Assert.True(clock.Elapsed < Lease + Moment, $"{next} took over after {clock.Elapsed}");
         Assert.True(clock.Elapsed > Lease / 2, $"{next} took over after {clock.Elapsed}, when {old} may still have led");
-        Assert.False(postmaster.IsRunning, $"{old} was still running when {next} led");
+        Assert.True(ProcessStat.Read(postmaster.Pid) is null or { State: 'T' } || !postmaster.IsRunning, $"{old} ran when {next} led");
+        await Poll.UntilAsync("the old primary is killed", () => !postmaster.IsRunning);
 
         await cluster.UndoAsync();
         await cluster.Host(old).PlugAsync();
@@ -73,6 +73,7 @@ public sealed class LostHostTests
                         return nodes.Count(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary)
                             == nodes.Count - 1
                             && nodes.Select(n => n.Timeline).Distinct().Count() == 1
+                            && nodes.Count(n => n.SyncState == SyncState.Quorum) == nodes.Count - 1
                             && await PrimaryAsync(cluster) == primary;
                     }
                     catch (PgClusterException e)

@@ -6,9 +6,9 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>synchronous.mode = manual: which standbys can replace a primary, under the lists and settings that operators have.</summary>
-[Collection<ShortDeadlinesCluster>]
+[Trait("Lease", "short")]
 [Trait("Run", "all")]
-public sealed class QuorumTests(ShortDeadlinesLab lab)
+public sealed class QuorumTests(OwnListLab lab) : IClassFixture<OwnListLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 

@@ -9,6 +9,7 @@ public sealed class PlainCluster : ICollectionFixture<ClusterLab>, IClassFixture
 
 /// <summary>The tests that share a cluster with the shortest lease of a leader.</summary>
 [CollectionDefinition]
+[Trait("Lease", "short")]
 public sealed class FastLeaderCluster : ICollectionFixture<FastLeaderLab>, IClassFixture<SoundCluster<FastLeaderLab>>;
 
 /// <summary>The tests that share a cluster whose leader names the synchronous standby.</summary>
@@ -23,27 +24,21 @@ public sealed class MembersCluster : ICollectionFixture<MembersLab>, IClassFixtu
 [CollectionDefinition]
 public sealed class UpgradeCluster : ICollectionFixture<UpgradeLab>, IClassFixture<SoundCluster<UpgradeLab>>;
 
-/// <summary>
-/// Gives each class of a collection a cluster that is sound: what the class before has left, or, where it does not recover, a new one.
-/// </summary>
+/// <summary>Fails a test class after which the shared cluster does not recover. The next class then gets a new cluster.</summary>
 /// <param name="lab">The cluster that the classes share.</param>
-public sealed class SoundCluster<TLab>(TLab lab) : IAsyncLifetime
+public sealed class SoundCluster<TLab>(TLab lab) : IAsyncDisposable
     where TLab : ClusterLab
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-
-    public async ValueTask InitializeAsync()
+    public async ValueTask DisposeAsync()
     {
         try
         {
-            await lab.WaitUntilSoundAsync(Patience);
+            await lab.WaitUntilSoundAsync();
         }
         catch (Exception e) when (e is TimeoutException or PgClusterException)
         {
-            TestContext.Current.SendDiagnosticMessage($"{lab.Info.Name} is made anew: {e.Message}");
             await lab.RenewAsync();
+            throw;
         }
     }
-
-    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 }

@@ -18,12 +18,13 @@ public sealed class ManualShortDeadlinesLab : ShortDeadlinesLab
     protected override Dictionary<string, string> Settings => new(base.Settings) { ["failover.mode"] = "manual" };
 }
 
-/// <summary>The same, where the leader names the synchronous standbys and continues without them.</summary>
-public sealed class QuorumAvailabilityLab : ShortDeadlinesLab
+/// <summary>The same, for tests that set synchronous_standby_names as an operator does.</summary>
+public sealed class OwnListLab : ShortDeadlinesLab
 {
-    protected override Dictionary<string, string> Settings => new(base.Settings) { ["synchronous.mode"] = "availability" };
+    protected override Dictionary<string, string> Settings => new(base.Settings) { ["synchronous.mode"] = "manual" };
 }
 
 /// <summary>The tests that share a cluster with short deadlines.</summary>
 [CollectionDefinition]
+[Trait("Lease", "short")]
 public sealed class ShortDeadlinesCluster : ICollectionFixture<ShortDeadlinesLab>, IClassFixture<SoundCluster<ShortDeadlinesLab>>;

@@ -6,17 +6,18 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Patroni;
 
 /// <summary>PgCluster as a client of a Patroni cluster with asynchronous replication, where Patroni alone can lose commits.</summary>
-[Trait("Run", "all")]
 public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLab>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task Ten_planned_failovers_under_sixteen_writers_go_unnoticed()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(10, Traits = ["Run", "all"])]
+    public async Task Planned_failovers_under_sixteen_writers_cause_no_client_error(int failovers)
     {
         await PatroniLab.UntilHealthyAsync(lab.Cluster);
         await using var writers = await lab.StartWritersAsync();
-        for (var i = 0; i < 10; i++)
+        for (var i = 0; i < failovers; i++)
         {
             var from = await PatroniLab.UntilHealthyAsync(lab.Cluster);
             var report = await (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).RunAsync(null, Token);
@@ -33,6 +34,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_candidate_that_Patroni_still_lists_as_streaming_is_refused_when_it_is_behind()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
@@ -59,6 +61,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task The_pooler_and_a_watch_follow_Patronis_own_failover_after_a_crash()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
@@ -78,6 +81,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_switchover_that_Patroni_refuses_is_rolled_back_without_a_client_error()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
@@ -95,6 +99,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_Patroni_that_hangs_on_the_request_is_reported_and_the_clients_continue()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
@@ -116,6 +121,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_URL_is_enough_to_see_the_nodes_and_a_failover_says_what_it_lacks()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
@@ -131,6 +137,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_wrong_password_is_found_before_any_pooler_is_paused()
     {
         await PatroniLab.UntilHealthyAsync(lab.Cluster);
@@ -143,6 +150,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task What_Patroni_owns_is_refused_with_its_command()
     {
         await RefusedAsync("restart", lab.Cluster.PrepareAsync(new RestartRequest(), Token));
@@ -161,6 +169,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task Maintenance_restarts_Patroni_on_every_node_without_a_client_error()
     {
         await PatroniLab.UntilHealthyAsync(lab.Cluster);

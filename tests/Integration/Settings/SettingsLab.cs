@@ -13,7 +13,6 @@ public sealed class SettingsLab : ClusterLab
 
     protected override Dictionary<string, string> Settings => new()
     {
-        ["synchronous.mode"] = "availability",
         ["failover.lock_ttl"] = "27s",
         ["failover.health_check_timeout"] = "8s",
     };

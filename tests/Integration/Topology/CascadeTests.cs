@@ -6,12 +6,12 @@ namespace PgCluster.Tests.Integration.Topology;
 
 /// <summary>Standbys that stream, or take their base backup, from another standby.</summary>
 [Collection<TopologyCluster>]
-[Trait("Run", "all")]
 public sealed class CascadeTests(TopologyLab lab)
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_cascade_survives_planned_failovers_to_every_kind_of_node()
     {
         var (primary, other, middle, leaf) = await CascadeAsync();
@@ -30,6 +30,7 @@ public sealed class CascadeTests(TopologyLab lab)
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_cascading_standby_streams_from_the_primary_while_its_upstream_is_lost()
     {
         var (primary, _, middle, leaf) = await CascadeAsync();
@@ -43,6 +44,7 @@ public sealed class CascadeTests(TopologyLab lab)
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_cascade_survives_an_automatic_failover_without_a_lost_commit()
     {
         var (primary, _, middle, leaf) = await CascadeAsync();
@@ -69,6 +71,7 @@ public sealed class CascadeTests(TopologyLab lab)
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_ring_is_refused()
     {
         var (_, _, middle, leaf) = await CascadeAsync();
@@ -79,6 +82,7 @@ public sealed class CascadeTests(TopologyLab lab)
     }
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_base_backup_is_taken_from_the_standby_with_clone_from()
     {
         var nodes = await lab.ResetAsync();

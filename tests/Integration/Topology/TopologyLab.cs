@@ -11,7 +11,6 @@ public sealed class TopologyLab : SlotLab
 
     protected override Dictionary<string, string> Settings => new(base.Settings)
     {
-        ["synchronous.mode"] = "availability",
         ["synchronous.method"] = "first",
         ["agent.callback"] = """sh,-c,echo "$*" >> "$(grep -zax 'pg0.' /proc/$PPID/cmdline | tr -d '\0')/callbacks",callback""",
     };

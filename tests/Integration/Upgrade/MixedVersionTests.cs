@@ -12,14 +12,14 @@ namespace PgCluster.Tests.Integration.Upgrade;
 /// </summary>
 [Trait("Run", "soak")]
 [Collection(nameof(ReleasedAgent))]
-public sealed class MixedVersionTests(UpgradeLab lab, FirstRelease released) : IClassFixture<UpgradeLab>, IClassFixture<FirstRelease>
+public sealed class MixedVersionTests(EarlyReleaseLab lab, FirstRelease released)
+    : IClassFixture<EarlyReleaseLab>, IClassFixture<FirstRelease>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Half_of_a_cluster_of_the_first_release_fails_over_and_takes_over_and_follows_in_both_directions()
     {
-        released.Require();
         await lab.WaitUntilSoundAsync();
         var (old, _) = await AgentProgram.PrepareAsync(
             released.Program, ClusterLab.Account, Path.Combine(lab.Info.Path, "released"), TimeProvider.System, Token);

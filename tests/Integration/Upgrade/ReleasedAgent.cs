@@ -10,7 +10,6 @@ namespace PgCluster.Tests.Integration.Upgrade;
 public abstract class ReleasedAgent(string release) : IAsyncLifetime
 {
     private readonly string _folder = Path.Combine(AppContext.BaseDirectory, $"released-{release}");
-    private string? _missing;
 
     /// <summary>Its program.</summary>
     internal string Program => Path.Combine(_folder, "program", "pgcluster");
@@ -24,21 +23,15 @@ public abstract class ReleasedAgent(string release) : IAsyncLifetime
 
         var source = Path.Combine(_folder, "source");
         Directory.CreateDirectory(source);
-        var repository = AppContext.BaseDirectory[..AppContext.BaseDirectory.IndexOf(
-            $"{Path.DirectorySeparatorChar}artifacts{Path.DirectorySeparatorChar}", StringComparison.Ordinal)];
-        _missing = await RunAsync("git", "-C", repository, "archive", "--output", source + ".tar", release)
-            ?? await RunAsync("tar", "-xf", source + ".tar", "-C", source)
-            ?? await RunAsync(
-                "dotnet", "publish", Path.Combine(source, "src", "PgCluster.Agent"), "-c", "Release", "-o", Path.Combine(_folder, "new"));
-        if (_missing is null)
-        {
-            // Last, so that it stands for a whole one.
-            Directory.Move(Path.Combine(_folder, "new"), Path.Combine(_folder, "program"));
-        }
-    }
+        await RunAsync("git", "-C", TestResults.Repository, "archive", "--output", source + ".tar", release);
+        await RunAsync("tar", "-xf", source + ".tar", "-C", source);
+        await RunAsync(
+            "dotnet", "publish", Path.Combine(source, "src", "PgCluster.Agent"), "-c", "Release", "-o", Path.Combine(_folder, "new"),
+            "-p:RunAnalyzers=false", "-nodeReuse:false");
 
-    /// <summary>False where it cannot be built, as in a clone without history.</summary>
-    internal bool Exists => _missing is null;
+        // Last, so that the program exists only when it is complete.
+        Directory.Move(Path.Combine(_folder, "new"), Path.Combine(_folder, "program"));
+    }
 
     public ValueTask DisposeAsync()
     {
@@ -46,28 +39,22 @@ public abstract class ReleasedAgent(string release) : IAsyncLifetime
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>Skips the test that calls it, with the reason, where it cannot be built.</summary>
-    internal void Require()
-    {
-        if (_missing is not null)
-        {
-            Assert.Skip($"there is no agent of release {release}: {_missing}");
-        }
-    }
-
-    // What went wrong; null when nothing did.
-    private static async Task<string?> RunAsync(string program, params string[] arguments)
+    private async Task RunAsync(string program, params string[] arguments)
     {
         using var process = Process.Start(
             new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
         var output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
         await process.WaitForExitAsync();
-        return process.ExitCode == 0 ? null : $"{program} failed: {string.Concat(output).Trim()}";
+        Assert.True(
+            process.ExitCode == 0, $"could not build release {release}, which needs a clone with history: {string.Concat(output).Trim()}");
     }
 }
 
 /// <summary>The first release.</summary>
 public sealed class FirstRelease() : ReleasedAgent("ea5a2a7");
 
-/// <summary>The release before this one.</summary>
-public sealed class PreviousRelease() : ReleasedAgent("d8fa9a2");
+/// <summary>Version 0.1.0.</summary>
+public sealed class Release010() : ReleasedAgent("d8fa9a2");
+
+/// <summary>Version 0.2.0.</summary>
+public sealed class Release020() : ReleasedAgent("e5e80ba9");

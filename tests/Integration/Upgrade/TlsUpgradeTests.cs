@@ -14,7 +14,6 @@ public sealed class TlsUpgradeTests(FirstRelease released) : IClassFixture<First
     [Fact]
     public async Task It_goes_on_with_its_files_and_is_told_that_its_certificates_have_no_roles()
     {
-        released.Require();
         await using var lab = new Lab(released.Program);
         await lab.InitializeAsync();
         await lab.WaitUntilSoundAsync();
@@ -43,7 +42,7 @@ public sealed class TlsUpgradeTests(FirstRelease released) : IClassFixture<First
         Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c is { Name: "CertificateRoles", Status: CheckStatus.Warning });
     }
 
-    private sealed class Lab(string program) : UpgradeLab
+    private sealed class Lab(string program) : EarlyReleaseLab
     {
         protected override int Nodes => 2;
 

@@ -2,6 +2,7 @@ using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
+using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Hosts;
 
@@ -47,6 +48,27 @@ public sealed class ClusterBlueprintTests
 
         Assert.Contains("ssl = on", order.Settings);
         Assert.Equal(["hostssl all all 10.1.0.0/16 scram-sha-256", "hostssl all all 10.2.0.5/32 scram-sha-256"], order.Access.TakeLast(2));
+    }
+
+    [Fact]
+    public void The_hosts_get_the_settings_of_a_new_cluster()
+    {
+        var config = Load(3, n => $"10.0.0.{n}");
+
+        Assert.Equal((NewClusterDefaults.Leader, NewClusterDefaults.Synchronous), (config.Leader, config.Synchronous));
+        Assert.Contains("\nETCD_PRE_VOTE=true\n", HostTexts.EtcdSettings(new(config, config.Nodes[0])), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_manual_setup_has_the_same_options()
+    {
+        PlannedNode[] nodes = [.. Enumerable.Range(1, 3).Select(n => new PlannedNode($"pg0{n}", $"10.0.0.1{n}", 5432, "/data", null))];
+        var generated = new ClusterBlueprint("shop", "shop", 15, ["10.0.0.0/24"], nodes, IsAdopted: false).ToToml().Split("[[nodes]]")[0];
+        var documented = File.ReadAllText(Path.Combine(SourceTree.Root, "docs/how-to/manual-setup.md")).Split("@'")[1].Split("'@")[0];
+
+        Assert.Equal(Options(generated).Where(line => !line.StartsWith("bin_directory", StringComparison.Ordinal)), Options(documented));
+
+        static IEnumerable<string> Options(string toml) => toml.Split('\n').Where(line => line is [not '#', ..]).Order();
     }
 
     private static ClusterConfig Load(int nodes, Func<int, string> address)

@@ -39,6 +39,7 @@ public sealed class PlaygroundFilesTests
             Assert.Equal(("demo", ClusterManager.Native), (config.Name, config.Manager));
             Assert.Equal(["http://127.0.0.1:20001", "http://127.0.0.1:20003"], config.Etcd.Endpoints);
             Assert.Equal("/usr/lib/postgresql/15/bin", config.Postgres.BinDirectory);
+            Assert.Equal((NewClusterDefaults.Leader, NewClusterDefaults.Synchronous), (config.Leader, config.Synchronous));
             Assert.Equal("replicator", config.Postgres.ReplicationUser);
             Assert.Equal(
                 new NodeConfig

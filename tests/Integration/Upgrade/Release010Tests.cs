@@ -5,30 +5,29 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>A cluster whose daemons are those of the previous release, which therefore wrote everything in etcd.</summary>
-public sealed class PreviousReleaseLab : UpgradeLab
+/// <summary>A cluster whose daemons are those of version 0.1.0, which therefore wrote everything in etcd.</summary>
+public sealed class Release010Lab : EarlyReleaseLab
 {
-    internal PreviousRelease Release { get; } = new();
+    internal Release010 Release { get; } = new();
 
     protected override Dictionary<string, string> Settings => new(base.Settings) { ["synchronous.mode"] = "availability" };
 
     protected override async Task<string> FindAgentAsync()
     {
         await Release.InitializeAsync();
-        return Release.Exists ? Release.Program : TestAgent.Path;
+        return Release.Program;
     }
 }
 
 [Trait("Run", "all")]
 [Collection(nameof(ReleasedAgent))]
-public sealed class PreviousReleaseTests(PreviousReleaseLab lab) : IClassFixture<PreviousReleaseLab>
+public sealed class Release010Tests(Release010Lab lab) : IClassFixture<Release010Lab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_cluster_of_the_previous_release_is_upgraded_in_place_under_clients_and_fails_over_meanwhile()
+    public async Task A_cluster_is_upgraded_in_place_under_clients_and_fails_over_meanwhile()
     {
-        lab.Release.Require();
         var (current, _) = await AgentProgram.PrepareAsync(
             TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "current"), TimeProvider.System, Token);
         var nodes = await lab.SettledNodesAsync();

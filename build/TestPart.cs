@@ -1,0 +1,49 @@
+namespace PgCluster.Build;
+
+/// <summary>A part of --all. The parts run one after another, and each has its own verdict.</summary>
+/// <param name="Areas">The areas whose integration tests and Pester files it runs.</param>
+sealed record TestPart(string Name, params string[] Areas)
+{
+    /// <summary>A part that takes longer fails, and must be split.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(25);
+
+    /// <summary>Also has the unit tests of all areas.</summary>
+    public static readonly TestPart Rules = new("rules", "Simulation");
+
+    /// <summary>The tests of all areas with the trait Lease=short.</summary>
+    public static readonly TestPart ShortLeases = new("short-leases");
+
+    public static readonly TestPart Bench = new("bench");
+
+    static readonly TestPart[] All =
+    [
+        Rules,
+        new("planted-bugs", "PlantedBugs"),
+        new("adapters", "Etcd", "Grpc", "Handoff", "Leadership", "Measurement", "PgBouncer", "Playground", "Postgres"),
+        new("failover", "Failover", "Applications", "Operations"),
+        ShortLeases,
+        new("topology", "Membership", "Roles", "Topology"),
+        new("backups", "Backups"),
+        new("settings", "Access", "Settings"),
+        new("monitoring", "Health", "Logs", "Notifications", "Pictures"),
+        new("moves", "Switchover"),
+        new("upgrades", "Upgrade", "Patroni"),
+        new("together", "Together"),
+        new("module", "Commands", "Maintenance", "Module"),
+        new("install", "Install"),
+        new("hosts", "Hosts"),
+        new("pacemaker", "Pacemaker"),
+        Bench,
+    ];
+
+    /// <summary>The parts with these names; all parts if there is no name.</summary>
+    /// <param name="areas">The areas that have integration tests or Pester files.</param>
+    /// <exception cref="BuildException">A name is unknown, or an area is in no part.</exception>
+    public static IReadOnlyList<TestPart> Select(IReadOnlyList<string> names, IEnumerable<string> areas) =>
+        areas.Except(All.SelectMany(part => part.Areas)).FirstOrDefault() is { } area
+            ? throw new BuildException($"the area {area} is in no part of --all; add it to build/TestPart.cs")
+            : names.Count == 0 ? All : [.. names.Select(Named).Distinct()];
+
+    static TestPart Named(string name) => Array.Find(All, part => part.Name == name)
+        ?? throw new BuildException($"--all has no part '{name}'; the parts are {string.Join(", ", All.Select(part => part.Name))}");
+}

@@ -1,0 +1,8 @@
+namespace PgCluster.Tests.Integration.Upgrade;
+
+/// <summary>A cluster as it was created before version 0.2.0. Those agents reject a file with leader.standby_lease.</summary>
+public class EarlyReleaseLab : UpgradeLab
+{
+    protected override Dictionary<string, string> Settings =>
+        new(base.Settings) { ["leader.standby_lease"] = "0s", ["leader.failsafe"] = "false", ["synchronous.mode"] = "manual" };
+}

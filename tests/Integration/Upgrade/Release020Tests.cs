@@ -1,0 +1,50 @@
+using PgCluster.Adapters.Guard;
+using PgCluster.Playground;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Upgrade;
+
+[Trait("Run", "all")]
+[Collection(nameof(ReleasedAgent))]
+public sealed class Release020Tests(Release020 released) : IClassFixture<Release020>
+{
+    [Fact]
+    public async Task An_upgrade_in_place_works_with_mixed_agents_and_restores_fencing_below_a_symbolic_link()
+    {
+        await using var lab = new Lab(released.Program);
+        await lab.InitializeAsync();
+        var (current, _) = await AgentProgram.PrepareAsync(
+            TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "current"), TimeProvider.System, ClusterLab.Token);
+        var nodes = await lab.SettledNodesAsync();
+        var linked = nodes[1];
+        await lab.MoveBelowLinkAsync(linked);
+        await lab.SettledNodesAsync();
+        await using var meter = await lab.StartWritersAsync(4);
+        await lab.ReplaceAsync("agent-" + nodes[0], current);
+        await lab.FailOverWhenReadyAsync(linked);
+        await lab.SettledNodesAsync();
+        var postmaster = lab.Postmaster(linked);
+        using var file = SoftwareWatchdogFile.Open(SoftwareWatchdogFile.PathOf(lab.DataOf(linked), lab.Config.Agent.HandoffDirectory));
+        var outdated = file.Guard;
+        Assert.True(outdated.IsRunning);
+
+        await lab.ReplaceAsync("agent-" + linked, current);
+
+        var gap = await meter.StopAsync(CancellationToken.None);
+        Assert.Empty(gap.Errors);
+        Assert.Equal((0L, true, false), (gap.LostCommits, postmaster.IsRunning, outdated.IsRunning));
+        using (NodeFaults.Freeze(lab.Process("agent-" + linked)))
+        {
+            await Poll.UntilAsync("the watchdog has killed the server", () => !postmaster.IsRunning);
+            await lab.UntilReplacedAsync(linked);
+        }
+
+        await lab.WaitUntilLedAndSoundAsync();
+    }
+
+    private sealed class Lab(string program) : UpgradeLab
+    {
+        protected override Task<string> FindAgentAsync() => Task.FromResult(program);
+    }
+}
