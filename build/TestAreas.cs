@@ -116,6 +116,7 @@ static class TestAreas
         ["Surface"] = ("Module", true),
         ["Runbook"] = ("Maintenance", false),
         ["Switchover"] = ("Switchover", false),
+        ["Targets"] = ("Module", false),
         ["Upkeep"] = ("Failover", false),
         ["Watching"] = ("Health", true),
     };

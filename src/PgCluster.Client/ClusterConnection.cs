@@ -46,6 +46,10 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>The file it was opened from; null when none.</summary>
     public string? ConfigFile { get; }
 
+    /// <summary>The addresses of the cluster's state, which distinguish clusters that have the same name.</summary>
+    public IReadOnlyList<string> StateAddresses =>
+        HasAgents ? [.. _file.Etcd.Endpoints.Select(endpoint => endpoint.TrimEnd('/') + _file.Etcd.Namespace)] : [.. _file.Patroni.Urls];
+
     /// <summary>How long a pause of a pooler lasts at most, unless its holder says otherwise.</summary>
     public TimeSpan PauseExpiry => _file.Failover.PauseExpiry;
 

@@ -140,11 +140,11 @@ Describe 'The cmdlets, without a cluster' {
             $file = New-Config three
             (Get-PgClusterNode pg01 -Connection one | Get-PgClusterNode).Cluster | Should -Be 'one'
             (Get-PgClusterNode pg01 | Get-PgClusterNode).Cluster | Should -Be 'two'
-            $failure = Get-ErrorOf { Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode }
+            (Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode).Cluster | Should -Be 'three'
+            $failure = Get-ErrorOf { Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode -Connection one }
             $failure.FullyQualifiedErrorId | Should -Be 'InvalidArgument,PgCluster.Commands.GetPgClusterNodeCommand'
-            $failure.Exception.Message | Should -Match "belongs to cluster 'three', but 'two' is connected"
+            $failure.Exception.Message | Should -Match "belongs to cluster 'three'.*, but cluster 'one'"
             (Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode -ConfigFile $file).Cluster | Should -Be 'three'
-            (Get-PgClusterNode pg01 -ConfigFile $file | Get-PgClusterNode -Connection one).Cluster | Should -Be 'one'
             (Get-PgClusterNode pg01).Cluster | Should -Be 'two'
             Disconnect-PgCluster one
         }

@@ -78,6 +78,156 @@ Describe 'Every cmdlet' {
     }
 }
 
+Describe 'The target of a cmdlet' {
+    BeforeAll {
+        $WarningPreference = 'SilentlyContinue'
+
+        function New-Unknown([string] $Name, [int] $Port = 1) {
+            $option = @{ 'etcd.timeout' = '100ms'; 'etcd.dial_timeout' = '100ms' }
+            New-PgClusterConfig $Name -Node pg01=127.0.0.1:2 -EtcdEndpoint "http://127.0.0.1:$Port" -AgentPort 4 -HttpPort 5 -Option $option -Path "$TestDrive/$Name$Port.toml"
+        }
+
+        function Copy-Serialized($Value) { [Management.Automation.PSSerializer]::Deserialize([Management.Automation.PSSerializer]::Serialize($Value)) }
+
+        # The given arguments, and a value for every other parameter that the cmdlet requires with them.
+        function Complete-Argument($Cmdlet, [hashtable] $Given) {
+            $samples = @{ ScriptBlock = {}; IDictionary = @{ work_mem = '8MB' }; TimeSpan = 60; SwitchParameter = $true }
+            $set = $Cmdlet.ParameterSets.Where{ $_.Parameters.Name -contains @($Given.Keys)[0] }[0]
+            foreach ($parameter in $set.Parameters.Where{ $_.IsMandatory -and -not $Given.ContainsKey($_.Name) }) {
+                $Given[$parameter.Name] = $parameter.Name -eq 'Path' ? "$fileA" : $samples[$parameter.ParameterType.Name] ?? 'pg01'
+            }
+
+            $Given
+        }
+
+        $fileA, $fileB, $twinOfB = (New-Unknown a), (New-Unknown b), (New-Unknown b 3)
+        $node = Get-PgClusterNode -ConfigFile $fileB
+        $copy = Copy-Serialized $node
+        $changers = $cmdlets.Where{ $_.Verb -in 'Wait', 'Measure', 'Disconnect' -or ($_.Verb -ne 'Export' -and $_.Parameters.ContainsKey('WhatIf')) }
+        $targets = foreach ($cmdlet in $cmdlets.Where{ $_.Parameters.ContainsKey('Connection') }) {
+            foreach ($parameter in $cmdlet.Parameters.Values.Where{ $_.Name -eq 'Node' -or $_.Attributes.Type.Name -match '^(Node|Pooler|Daemon)Completer' }) {
+                @{ Cmdlet = $cmdlet; Name = $parameter.Name; IsPiped = $parameter.Attributes.ValueFromPipelineByPropertyName -contains $true }
+            }
+        }
+    }
+
+    BeforeEach { $null = Connect-PgCluster $fileA }
+    AfterEach { Get-PgClusterSession | Disconnect-PgCluster }
+
+    It 'is never in the default cluster when an argument belongs to another' {
+        $targets.Count | Should -BeGreaterThan 25
+        foreach ($target in $targets) {
+            $arguments = Complete-Argument $target.Cmdlet @{ $target.Name = $copy }
+            { & $target.Cmdlet @arguments } | Should -Throw "*belongs to cluster 'b'*" -Because "$($target.Cmdlet) -$($target.Name)"
+        }
+    }
+
+    It 'is refused when the input conflicts with -<_>' -ForEach 'Connection', 'ConfigFile' {
+        $cluster = @{ $_ = $_ -eq 'Connection' ? 'a' : $fileA }
+        foreach ($target in $targets) {
+            $arguments = Complete-Argument $target.Cmdlet @{ $target.Name = $node }
+            { & $target.Cmdlet @arguments @cluster } | Should -Throw "*belongs to cluster 'b'*" -Because "$($target.Cmdlet) -$($target.Name)"
+            $arguments.Remove($target.Name)
+            if ($target.IsPiped) { { $node | & $target.Cmdlet @arguments @cluster } | Should -Throw "*belongs to cluster 'b'*" -Because $target.Cmdlet }
+        }
+
+        { Connect-PgCluster $fileB | Resume-PgCluster @cluster } | Should -Throw "*belongs to cluster 'b'*"
+    }
+
+    It 'is the node of an object, in the cluster of that object' {
+        $null = $fileB, $fileA | Connect-PgCluster
+        foreach ($given in $node, $copy, ($node | ConvertTo-Csv | ConvertFrom-Csv), [PgCluster.NotificationResult]::new('b', 'pg01', 'mail', $true, '')) {
+            $found = Get-PgClusterNode $given
+            $found.Cluster, $found.Name | Should -Be 'b', 'pg01'
+        }
+
+        { Get-PgClusterNode $node, (Get-PgClusterNode) } | Should -Throw '*different clusters*'
+        { Restart-PgClusterNode ([PgCluster.OperationReport]@{ Cluster = 'b' }) } | Should -Throw '*does not name a node*'
+    }
+
+    It 'is not guessed for an object whose cluster was removed by Select-Object' {
+        (Get-PgClusterNode | Select-Object Name | Get-PgClusterNode).Cluster | Should -Be 'a'
+        $null = Connect-PgCluster $fileB
+        { $node | Select-Object Name | Get-PgClusterNode } | Should -Throw '*more than one cluster*'
+        { Get-PgClusterNode ($node | Select-Object Name) } | Should -Throw '*more than one cluster*'
+    }
+
+    It 'is not in another cluster of the same name' {
+        $null = $fileB, $twinOfB | Connect-PgCluster
+        { $node | Get-PgClusterNode -ConfigFile $twinOfB } | Should -Throw "*belongs to cluster 'b'*"
+        ($node | Get-PgClusterNode | Get-PgClusterNode -ConfigFile $fileB).Name | Should -Be 'pg01'
+        { $copy | Get-PgClusterNode } | Should -Throw "*more than one*named 'b'*"
+        { Get-PgClusterNode -Connection b } | Should -Throw "*more than one*named 'b'*"
+    }
+
+    It 'is not the default cluster when -Connection of a change is null or empty' {
+        $takers = $changers.Where{ $_.Parameters.ContainsKey('Connection') }
+        $takers.Count | Should -BeGreaterThan 30
+        foreach ($cmdlet in $takers) {
+            $arguments = Complete-Argument $cmdlet @{ Connection = $null }
+            { & $cmdlet @arguments } | Should -Throw '*Connection*null*' -Because $cmdlet
+            $arguments.Connection = ''
+            { & $cmdlet @arguments } | Should -Throw -ErrorId 'ParameterArgument*' -Because $cmdlet
+        }
+
+        { $null | Invoke-PgFailover } | Should -Throw '*null*'
+    }
+
+    It 'is the only connected cluster, with a warning, when -Connection of a query is null' {
+        (Get-PgClusterNode -Connection $null -WarningVariable warnings).Cluster | Should -Be 'a'
+        "$warnings" | Should -Match '-Connection is null'
+        $null = Connect-PgCluster $fileB
+        { Get-PgClusterNode -Connection $null } | Should -Throw '*more than one cluster*'
+    }
+
+    It 'cannot be null' {
+        foreach ($target in $targets) {
+            $arguments = Complete-Argument $target.Cmdlet @{ $target.Name = $null }
+            { & $target.Cmdlet @arguments } | Should -Throw -ErrorId 'ParameterArgumentValidation*' -Because "$($target.Cmdlet) -$($target.Name)"
+        }
+    }
+
+    It 'must exist for a change or a wait, also with wildcards' {
+        $takers = $changers.Where{ $_.Verb -ne 'New' -and $_.Parameters['Name'].Attributes.TypeId -contains [SupportsWildcards] }
+        $takers.Count | Should -BeGreaterThan 12
+        foreach ($cmdlet in $takers) {
+            $arguments = Complete-Argument $cmdlet @{ Name = 'pester-nothing*' }
+            { & $cmdlet @arguments } | Should -Throw '*pester-nothing*' -Because $cmdlet
+        }
+
+        { Update-PgDaemon } | Should -Throw '*no running daemon*'
+    }
+
+    It 'is carried by every output type, and by the types nested in it' {
+        $model = [PgCluster.ClusterNode].Assembly
+        $samples = [Collections.Generic.List[object]]::new()
+        function New-Sample([type] $Type) {
+            $sample = [Runtime.CompilerServices.RuntimeHelpers]::GetUninitializedObject($Type)
+            foreach ($property in $Type.GetProperties()) {
+                $nested = (@($property.PropertyType; $property.PropertyType.GenericTypeArguments).Where{ $_.Assembly -eq $model -and $_.IsClass })[0]
+                if ($property.Name -eq ($Type.Name -eq 'PlaygroundInfo' ? 'Name' : 'Cluster')) { $property.SetValue($sample, 'b') }
+                elseif ($nested -and $nested -ne [PgCluster.PgClusterException]) {
+                    $value = New-Sample $nested
+                    if ($property.PropertyType.IsGenericType) { $value = @($value) -as $nested.MakeArrayType() }
+                    $property.SetValue($sample, $value.PSObject.BaseObject)
+                }
+            }
+
+            $samples.Add($sample)
+            $sample
+        }
+
+        $origin = [PgCluster.PgClusterSession].GetProperty('Origin', [Reflection.BindingFlags]'NonPublic, Instance').GetValue((Connect-PgCluster $fileB).PSObject.BaseObject)
+        $mark = $origin.GetType().Assembly.GetType('PgCluster.Cmdlets.ObjectOrigins').GetMethod('Mark')
+        foreach ($type in $cmdlets.OutputType.Type.Where{ $_.Assembly -eq $model } | Select-Object -Unique) {
+            $null = $mark.Invoke($null, @((New-Sample $type).PSObject.BaseObject, $origin))
+        }
+
+        $samples.Count | Should -BeGreaterThan 60
+        $samples.Where{ $_.Cluster -ne 'b' -or (Copy-Serialized $_).Cluster -ne 'b' }.ForEach{ $_.GetType().Name } | Should -BeNullOrEmpty
+    }
+}
+
 Describe 'The screen' {
     It 'has the remedy of a check and the undo of a step at <_> columns' -ForEach 80, 120, 200 {
         $long = 'a long sentence ' * 20

@@ -59,7 +59,13 @@ internal static class DaemonsCommand
                 Why = parsed.GetValue(OperationCommand.Why)!,
                 Actor = Caller.Name,
             };
-            return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
+            var operation = await cluster.PrepareAsync(request, cancellationToken);
+            if (operation.Plan is { Refusal: null, Node: null })
+            {
+                throw NoneRunning(cluster, request.Names);
+            }
+
+            return await new OperationCommand(parsed, operation)
             {
                 Summary = report =>
                     $"{report.Outcome}: replaced {report.DoneOn(StepNames.Follow)}; {report.DurationSeconds:0.000} s in total.",
@@ -78,8 +84,7 @@ internal static class DaemonsCommand
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var rehearsals = new List<DaemonRehearsal>();
-            foreach (var daemon in (await FindAsync(cluster, parsed.GetValue(names), cancellationToken))
-                .Where(d => d.State == DaemonState.Running))
+            foreach (var daemon in await FindRunningAsync(cluster, parsed.GetValue(names), cancellationToken))
             {
                 rehearsals.Add(await cluster.RehearseDaemonAsync(daemon, cancellationToken));
             }
@@ -109,8 +114,7 @@ internal static class DaemonsCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var daemons = (await FindAsync(cluster, [parsed.GetRequiredValue(name)], cancellationToken))
-                .Where(d => d.State == DaemonState.Running).ToList();
+            var daemons = await FindRunningAsync(cluster, [parsed.GetRequiredValue(name)], cancellationToken);
             if (DryRun.IsAsked(parsed))
             {
                 var kind = parsed.GetValue(drain) is null ? DaemonOrderKind.Stop : DaemonOrderKind.Drain;
@@ -167,6 +171,19 @@ internal static class DaemonsCommand
         });
         return option;
     }
+
+    private static async Task<List<ClusterDaemon>> FindRunningAsync(
+        ClusterConnection cluster, string[]? names, CancellationToken cancellationToken)
+    {
+        var running = (await FindAsync(cluster, names, cancellationToken)).Where(d => d.State == DaemonState.Running).ToList();
+        return running.Count > 0 ? running : throw NoneRunning(cluster, names);
+    }
+
+    private static PgClusterException NoneRunning(ClusterConnection cluster, IReadOnlyList<string>? names) => new(
+        Reason.InvalidArgument, $"{cluster.Name} has no running daemon{(names is [_, ..] ? $" named {string.Join(" or ", names)}" : "")}")
+    {
+        Remedy = "run 'pgcluster daemons' to list the daemons and their states",
+    };
 
     private static async Task<IReadOnlyList<ClusterDaemon>> FindAsync(
         ClusterConnection cluster, string[]? names, CancellationToken cancellationToken)

@@ -15,7 +15,7 @@ internal static class MaintenanceCommand
         {
             Description = "After --: the program to run on this host for each node, and its arguments. "
                 + "{node} and {host} in an argument are replaced. "
-                + "The variables MAINTENANCE_NODE, MAINTENANCE_HOST and MAINTENANCE_PORT are set.",
+                + "The variables MAINTENANCE_NODE, MAINTENANCE_HOST, MAINTENANCE_PORT and PGCLUSTER_CONFIG_FILE are set.",
             Arity = ArgumentArity.ZeroOrMore,
         };
         var why = OperationCommand.WhyOption("maintenance");
@@ -58,13 +58,13 @@ internal static class MaintenanceCommand
                 Warn = text => Console.Error.WriteLine($"warning: {text}"),
                 Progress = WithoutRepeats(),
             };
-            return await RunAsync(parsed, round, work, cancellationToken);
+            return await RunAsync(parsed, round, work, cluster.ConfigFile, cancellationToken);
         }));
         return command.WithDryRun();
     }
 
     private static async Task<int> RunAsync(
-        ParseResult parsed, MaintenanceRound round, MaintenanceProgram work, CancellationToken cancellationToken)
+        ParseResult parsed, MaintenanceRound round, MaintenanceProgram work, string? configFile, CancellationToken cancellationToken)
     {
         var json = parsed.GetValue(ConfigurationOptions.Json);
         var (change, steps) = await round.PlanAsync(cancellationToken);
@@ -92,7 +92,7 @@ internal static class MaintenanceCommand
         try
         {
             await round.RunAsync(
-                node => work.RunAsync(node, cancellationToken),
+                node => work.RunAsync(node, configFile, cancellationToken),
                 done =>
                 {
                     results.Add(new(

@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using PgCluster.Adapters.Process;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -42,11 +43,14 @@ internal sealed class MaintenanceProgram
 
     /// <summary>Runs the program to its end. Its standard output goes to standard error, so that --json stays parsable.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NeedsOperator"/>: the program failed.</exception>
-    public async Task<IReadOnlyList<object>> RunAsync(ClusterNode node, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<object>> RunAsync(ClusterNode node, string? configFile, CancellationToken cancellationToken)
     {
         var arguments = _arguments.Select(
             word => word.Replace("{node}", node.Name, StringComparison.Ordinal).Replace("{host}", node.Host, StringComparison.Ordinal));
         using var process = new Process { StartInfo = new(_path, arguments) { RedirectStandardOutput = true } };
+
+        // A pgcluster or a cmdlet that the program runs must act on this cluster, not on the one that the caller's environment names.
+        process.StartInfo.Environment[ClusterConfiguration.FileVariable] = configFile;
 
         // Not PGCLUSTER_*: a pgcluster that the program starts would read those as configuration options.
         process.StartInfo.Environment["MAINTENANCE_NODE"] = node.Name;

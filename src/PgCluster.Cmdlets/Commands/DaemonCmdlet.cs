@@ -6,11 +6,11 @@ namespace PgCluster.Commands;
 public abstract class DaemonCmdlet : ClusterCmdlet
 {
     /// <summary>
-    /// The daemons that <paramref name="names"/> match, of any state but the rehearsed; writes an error for each name without wildcard that
-    /// matches none, and warns of everybody who does not tell of his machine's.
+    /// The daemons that <paramref name="names"/> match. Writes an error for each missing name, and a warning for each host that does not
+    /// respond. With <paramref name="running"/>, only running daemons match, and at least one must.
     /// </summary>
     private protected async Task<List<ClusterDaemon>> FindAsync(
-        string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
+        string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken, bool running = false)
     {
         var (all, silent) = await Cluster.GetDaemonsAsync(cancellationToken);
         foreach (var error in silent)
@@ -18,12 +18,14 @@ public abstract class DaemonCmdlet : ClusterCmdlet
             pipeline.Warning($"Could not list the daemons of one host: {error.Message}");
         }
 
-        var (found, missing) = NamePattern.Select(all, names, d => d.Name);
+        all = [.. all.Where(d => !running || d.State == DaemonState.Running)];
+        var (found, missing) = NamePattern.Select(all, names ?? ["*"], d => d.Name, mustSelect: running);
+        var kind = running ? "running daemon" : "daemon";
         var others = all.Count == 0 ? "no daemon responds" : $"available: {string.Join(", ", all.Select(d => d.Name).Distinct())}";
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                PgCluster.Reason.InvalidArgument, $"cluster '{Session.Cluster}' has no daemon '{name}' ({others})")
+                PgCluster.Reason.InvalidArgument, $"cluster '{Session.Cluster}' has no {kind} '{name}' ({others})")
             {
                 Target = name,
                 Remedy = "run Get-PgDaemon to list the daemons"

@@ -118,7 +118,8 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
         {
             return Cluster;
         }
-        catch (Exception e) when (e is PgCmdletException or PgClusterException && ConfigFile is null)
+        catch (Exception e) when (e is PgClusterException { Reason: Reason.InvalidArgument }
+            || (e is PgCmdletException or PgClusterException && ConfigFile is null))
         {
             return null;
         }

@@ -14,6 +14,7 @@ public abstract class FailoverCmdlet : ClusterCmdlet
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string? Target { get; set; }
 

@@ -11,7 +11,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     private const int ActivityId = 7311;
 
     private readonly List<PgClusterSession> _chosen = [];
-    private IReadOnlyList<PgClusterSession> _open = [];
+    private RunspaceSessions _sessions = null!;
 
     /// <summary>
     /// The names of clusters that are connected or have a file in a configuration folder (see <c>Connect-PgCluster</c>). The clusters are
@@ -36,7 +36,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     protected override void PrepareBegin()
     {
         base.PrepareBegin();
-        _open = RunspaceSessions.Current.Open;
+        _sessions = RunspaceSessions.Current;
         if (Name is not null && (Connection is not null || ConfigFile is not null || MyInvocation.ExpectingInput))
         {
             throw new PgClusterException(
@@ -84,6 +84,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
                 try
                 {
                     answers[i] = await session.Use().GetClusterAsync(token);
+                    ObjectOrigins.Mark(answers[i], session.Origin);
                 }
                 catch (PgClusterException e) when (Name is not null || answers.Length > 1)
                 {
@@ -117,10 +118,10 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     private IEnumerable<Func<PgClusterSession>> Matches(string name)
     {
         var pattern = new WildcardPattern(name, WildcardOptions.IgnoreCase | WildcardOptions.CultureInvariant);
-        var connected = _open.Where(s => pattern.IsMatch(s.Cluster));
+        var connected = _sessions.Open.Where(s => pattern.IsMatch(s.Cluster));
         if (!WildcardPattern.ContainsWildcardCharacters(name))
         {
-            yield return () => connected.FirstOrDefault() ?? OpenOwn(ClusterCatalog.FileOf(name));
+            yield return () => _sessions.Find(new(name)) ?? OpenOwn(ClusterCatalog.FileOf(name));
             yield break;
         }
 
@@ -131,7 +132,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
 
         foreach (var known in ClusterCatalog.Read().Where(k => pattern.IsMatch(k.Name) || pattern.IsMatch(k.FileName)))
         {
-            yield return () => _open.FirstOrDefault(s => s.ConfigFile == known.File) ?? OpenOwn(known.File);
+            yield return () => _sessions.Open.FirstOrDefault(s => s.ConfigFile == known.File) ?? OpenOwn(known.File);
         }
     }
 }

@@ -8,11 +8,12 @@ namespace PgCluster.Commands;
 [OutputType(typeof(ClusterNode))]
 public sealed class GetPgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>The names of the nodes. The default is all nodes. A name without wildcards must match a node.</summary>
+    /// <summary>The nodes, as names or objects. The default is all nodes. A name without wildcards must match a node.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Name { get; set; }
 

@@ -16,6 +16,7 @@ public sealed class GetPgDaemonCommand : DaemonCmdlet
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("daemon")]
     [ArgumentCompleter(typeof(DaemonCompleter))]
     public string[]? Name { get; set; }
 

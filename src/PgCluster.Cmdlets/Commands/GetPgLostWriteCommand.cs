@@ -11,6 +11,7 @@ public sealed class GetPgLostWriteCommand : ClusterCmdlet
     /// <summary>The node that discarded the commits. The default is the former primary of the last automatic or forced failover.</summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string? Node { get; set; }
 

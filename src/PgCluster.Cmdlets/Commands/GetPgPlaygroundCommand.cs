@@ -12,6 +12,7 @@ public sealed class GetPgPlaygroundCommand : PlaygroundCmdlet
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("playground")]
     [ArgumentCompleter(typeof(PlaygroundCompleter))]
     public string[]? Name { get; set; }
 

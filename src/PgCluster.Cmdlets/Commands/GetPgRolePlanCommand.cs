@@ -14,6 +14,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     private const string PathSet = "Path";
 
     private readonly List<RoleMember> _members = [];
+    private readonly List<ClusterOrigin?> _origins = [];
     private string? _path;
 
     /// <summary>A node from <c>Get-PgClusterNode</c>, or an object or hashtable with the fields of a member.</summary>
@@ -49,6 +50,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     public string? Handover { get; set; }
 
     /// <summary>The maximum number of changes in the plan. <c>IsComplete</c> is false if more changes are needed.</summary>
@@ -72,6 +74,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     /// <inheritdoc/>
     protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        pipeline.Origin = ClusterChoice.Common(_origins.Append(ObjectOrigins.Of(Handover)).OfType<ClusterOrigin>());
         var members = _path is null ? _members : await OfflineRolePlan.ReadFileAsync(_path, cancellationToken);
         pipeline.Verbose($"Calculating the replication roles of {members.Count} members.");
         await pipeline.WriteAsync(OfflineRolePlan.Plan(
@@ -80,6 +83,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
 
     private void Add(PSObject given)
     {
+        _origins.Add(ObjectOrigins.Of(given));
         switch (given.BaseObject)
         {
             case RoleMember member:

@@ -16,6 +16,7 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
     /// <summary>The first primary of the new cluster. The default is the eligible node with the highest weight.</summary>
     [Parameter(ParameterSetName = "New", Position = 0)]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string Primary { get; set; } = "";
 

@@ -12,6 +12,7 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string Name { get; set; } = "";
 

@@ -21,18 +21,20 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     // Nodes come one by one through the pipeline, and their order is a question about all of them.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
-    /// <summary>The names of the nodes, or <c>*</c> for all nodes. A name without wildcards must match a node.</summary>
+    /// <summary>The nodes, as names or objects, or <c>*</c> for all nodes. At least one node must match.</summary>
     [Parameter(
         ParameterSetName = NameFirst, Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
     [Parameter(ParameterSetName = WorkFirst, Mandatory = true, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
     /// <summary>
-    /// The maintenance commands. The script block runs on this machine, and receives the node as <c>$_</c> and as its argument.
+    /// The maintenance commands. The script block runs on this machine, and receives the node as <c>$_</c> and as its argument. While it
+    /// runs, the node's cluster is the default session.
     /// </summary>
     [Parameter(ParameterSetName = NameFirst, Mandatory = true, Position = 1)]
     [Parameter(ParameterSetName = WorkFirst, Mandatory = true, Position = 0)]
@@ -90,6 +92,7 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     {
         foreach (var (session, chosen) in _chosen.Where(c => c.Value.Count > 0))
         {
+            pipeline.Origin = session.Origin;
             var round = new MaintenanceRound(session.Use(), chosen, TimeProvider.System)
             {
                 Suspension = new NodeSuspensionRequest
@@ -116,15 +119,16 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
 
             if (yes)
             {
-                await round.RunAsync(node => WorkAsync(pipeline, node), pipeline.WriteAsync, cancellationToken);
+                await round.RunAsync(node => WorkAsync(pipeline, session, node), pipeline.WriteAsync, cancellationToken);
             }
         }
     }
 
-    private async Task<IReadOnlyList<object>> WorkAsync(CmdletPipeline pipeline, ClusterNode node)
+    private async Task<IReadOnlyList<object>> WorkAsync(CmdletPipeline pipeline, PgClusterSession session, ClusterNode node)
     {
+        ObjectOrigins.Mark(node, session.Origin);
         pipeline.Verbose($"Node '{node.Name}' is out of service; running the script block.");
-        var (output, error) = await pipeline.AskAsync<(object[], RuntimeException?)>(_ =>
+        var (output, error) = await pipeline.RunScriptAsync<(object[], RuntimeException?)>(session, _ =>
         {
             try
             {

@@ -10,7 +10,8 @@ namespace PgCluster.Commands;
 public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
 {
     /// <summary>
-    /// The commands to run under load. The script block runs in the caller's scope. A terminating error stops the measurement.
+    /// The commands to run under load. The script block runs in the caller's scope, with the measured cluster as the default session. A
+    /// terminating error stops the measurement.
     /// </summary>
     [Parameter(Mandatory = true, Position = 0)]
     [ValidateNotNull]
@@ -40,19 +41,21 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        var session = Uri is null || IsClusterSpecified ? Session : null;
         var uri = Uri ?? await Cluster.GetClientUriAsync(cancellationToken);
         pipeline.Verbose($"Starting {Writers} writers.");
         var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = uri, Writers = Writers }, cancellationToken);
         try
         {
             // On the pipeline thread and in the caller's scope, as if the block stood there by itself.
-            var output = await pipeline.AskAsync(cmdlet => cmdlet.InvokeCommand.InvokeScript(false, ScriptBlock, null));
+            var output = await pipeline.RunScriptAsync(session, cmdlet => cmdlet.InvokeCommand.InvokeScript(false, ScriptBlock, null));
             var report = await meter.StopAsync(cancellationToken);
             if (PassThru)
             {
                 foreach (var item in output)
                 {
-                    await pipeline.WriteAsync(item?.BaseObject is OperationReport operation
+                    var origin = item?.BaseObject is OperationReport ? ObjectOrigins.Of(item) : null;
+                    await pipeline.WriteFromAsync(origin, item?.BaseObject is OperationReport operation
                         ? operation with { WriteGapSeconds = report.WriteGapMs / 1000 }
                         : item!);
                 }

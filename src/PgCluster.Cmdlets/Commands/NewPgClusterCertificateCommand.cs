@@ -51,6 +51,7 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var folder = new CertificateFolder(_file, _path, TimeProvider.System);
+        pipeline.Origin = new(ClusterConfiguration.ReadNames(_file).Cluster, _file);
         var holders = NamePattern.Require(folder.Holders(Reader), Name, h => h.Name, "host, operator or reader", Reason.InvalidArgument);
         if (holders.Count == 0)
         {

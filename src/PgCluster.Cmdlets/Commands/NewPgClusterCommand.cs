@@ -97,6 +97,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
 
         var session = PgClusterSession.Open(setup.ConfigFile);
         _sessions.Add(session);
+        ObjectOrigins.Mark(report, session.Origin);
         return new(session, setup.ConnectionString, setup.ConfigFile, setup.PasswordFile, report);
     }
 }

@@ -24,7 +24,7 @@ public abstract class PlaygroundCmdlet : AsyncPgCmdlet
         string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var manager = OpenManager();
-        var (found, missing) = NamePattern.Select(await manager.ListAsync(cancellationToken), names, p => p.Name);
+        var (found, missing) = NamePattern.Select(await manager.ListAsync(cancellationToken), names, p => p.Name, !IsQuery);
         foreach (var playground in found)
         {
             Seen.RememberPlayground(playground.Name);
@@ -35,7 +35,9 @@ public abstract class PlaygroundCmdlet : AsyncPgCmdlet
             try
             {
                 // One whose files are damaged is in no list; asked for by name it says so.
-                found.Add(await manager.GetAsync(name, cancellationToken));
+                found.Add(WildcardPattern.ContainsWildcardCharacters(name)
+                    ? throw new PgClusterException(Reason.PlaygroundNotFound, $"no playground matches '{name}'")
+                    : await manager.GetAsync(name, cancellationToken));
             }
             catch (PgClusterException e)
             {

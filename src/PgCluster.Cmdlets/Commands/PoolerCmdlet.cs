@@ -13,7 +13,7 @@ public abstract class PoolerCmdlet : ClusterCmdlet
     {
         var all = await Cluster.GetPoolersAsync(cancellationToken);
         Session.Remember(all);
-        var (found, missing) = NamePattern.Select(all, names, p => p.Name);
+        var (found, missing) = NamePattern.Select(all, names, p => p.Name, !IsQuery);
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(

@@ -28,6 +28,7 @@ public sealed class RemovePgClusterAccessCommand : SettingsCmdlet
     {
         foreach (var (session, rules) in _rules)
         {
+            pipeline.Origin = session.Origin;
             await ChangeAsync(session.Use(), new() { RemoveRules = rules }, pipeline, cancellationToken);
         }
     }

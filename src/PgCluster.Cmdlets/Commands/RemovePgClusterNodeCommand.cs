@@ -12,6 +12,7 @@ public sealed class RemovePgClusterNodeCommand : MembershipCmdlet
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string Name { get; set; } = "";
 

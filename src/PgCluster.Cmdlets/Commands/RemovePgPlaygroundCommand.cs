@@ -8,10 +8,11 @@ namespace PgCluster.Commands;
 [OutputType(typeof(void))]
 public sealed class RemovePgPlaygroundCommand : PlaygroundCmdlet
 {
-    /// <summary>The names of the playgrounds. A name without wildcards must match a playground.</summary>
+    /// <summary>The playgrounds, as names or objects. At least one playground must match.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("playground")]
     [ArgumentCompleter(typeof(PlaygroundCompleter))]
     public string[] Name { get; set; } = [];
 

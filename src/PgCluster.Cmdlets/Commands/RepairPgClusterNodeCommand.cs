@@ -9,11 +9,12 @@ namespace PgCluster.Commands;
 [OutputType(typeof(OperationReport), typeof(RepairPlan))]
 public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>The names of the nodes, which are processed one at a time. A name without wildcards must match a node.</summary>
+    /// <summary>The nodes, as names or objects, which are processed one at a time. At least one node must match.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 

@@ -16,6 +16,7 @@ public sealed class ResetPgClusterSettingCommand : SettingsCmdlet
     /// <summary>The nodes whose own values are removed. By default, the value for all nodes is removed.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Node { get; set; }
 

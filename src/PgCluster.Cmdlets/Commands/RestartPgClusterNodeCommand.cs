@@ -17,6 +17,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Name { get; set; }
 
@@ -40,7 +41,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var session = Session;
-        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), NamesBelow(Name), n => n);
+        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), NamesBelow(Name), n => n, !IsQuery);
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(NoSuchNode(name)));
@@ -59,6 +60,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     {
         foreach (var (session, chosen) in _chosen.Where(c => c.Value.Count > 0))
         {
+            pipeline.Origin = session.Origin;
             await RestartAsync(
                 session.Use(), new RestartRequest { Nodes = [.. chosen], PendingOnly = PendingRestart, Why = Reason, Actor = Caller.Name },
                 pipeline, cancellationToken);

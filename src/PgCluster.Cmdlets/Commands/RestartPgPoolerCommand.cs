@@ -17,6 +17,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("pooler")]
     [ArgumentCompleter(typeof(PoolerCompleter))]
     public string[] Name { get; set; } = [];
 

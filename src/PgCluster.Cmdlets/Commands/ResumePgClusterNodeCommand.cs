@@ -13,6 +13,7 @@ public sealed class ResumePgClusterNodeCommand : ClusterCmdlet
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 

@@ -13,6 +13,7 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("pooler")]
     [ArgumentCompleter(typeof(PoolerCompleter))]
     public string[] Name { get; set; } = [];
 

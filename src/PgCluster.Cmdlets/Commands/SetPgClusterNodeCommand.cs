@@ -13,6 +13,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
@@ -47,6 +48,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     /// <summary>The nodes to stream from instead of the primary, in order of preference. <c>@()</c> ends the cascade.</summary>
     [Parameter]
     [ValidateNotNull]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? ReplicateFrom { get; set; }
 

@@ -17,6 +17,7 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     /// <summary>The nodes that get these values. By default, the values apply to all nodes, including future ones.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Node { get; set; }
 

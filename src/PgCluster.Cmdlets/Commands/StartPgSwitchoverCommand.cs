@@ -12,9 +12,8 @@ namespace PgCluster.Commands;
 [OutputType(typeof(SwitchoverOperation), typeof(OperationReport), typeof(PlanStep))]
 public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
 {
-    private PgClusterSession? _default;
+    private ClusterChoice _choice = null!;
     private PgClusterSession? _own;
-    private string? _file;
 
     /// <summary>Moves the application back to the source. This is possible until you run <c>Complete-PgSwitchover</c>.</summary>
     [Parameter]
@@ -34,6 +33,7 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     /// is used. Only a move with <c>-Stop Pooler</c> needs a cluster.
     /// </summary>
     [Parameter]
+    [ValidateNotNull]
     [SessionFromName]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public PgClusterSession? Connection { get; set; }
@@ -46,11 +46,8 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     public string? ConfigFile { get; set; }
 
     /// <inheritdoc/>
-    protected override void PrepareProcess()
-    {
-        _default = RunspaceSessions.Current.Default;
-        _file = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile);
-    }
+    protected override void PrepareProcess() =>
+        _choice = new() { Connection = Connection, File = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile) };
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
@@ -98,22 +95,8 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
         _ => $"The database move needs an operator: {report.Error}.",
     };
 
-    private ClusterConnection FindCluster()
-    {
-        if (Connection is { } given)
-        {
-            return given.Use();
-        }
-
-        if ((_file
-            ?? (_default is null ? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable) : null)) is { Length: > 0 } file)
-        {
-            _own = PgClusterSession.Open(file);
-            return _own.Use();
-        }
-
-        return _default?.Use() ?? throw ErrorTable.Own(
+    private ClusterConnection FindCluster() =>
+        _choice.Resolve(file => _own = PgClusterSession.Open(file))?.Use() ?? throw ErrorTable.Own(
             ErrorTable.NotConnected,
             "this database move pauses poolers, but no cluster is connected; only -Stop ReadOnly and -Stop Gate work without a cluster");
-    }
 }

@@ -9,11 +9,12 @@ namespace PgCluster.Commands;
 [OutputType(typeof(void))]
 public sealed class StopPgDaemonCommand : DaemonCmdlet
 {
-    /// <summary>The names of the daemons. A name without wildcards must match a daemon.</summary>
+    /// <summary>The daemons, as names or objects. At least one daemon must match.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("daemon")]
     [ArgumentCompleter(typeof(DaemonCompleter))]
     public string[] Name { get; set; } = [];
 
@@ -42,7 +43,7 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
         var looking = Cluster.GetClusterAsync(cancellationToken);
         await ((Task)looking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var cluster = looking.IsCompletedSuccessfully ? await looking : null;
-        foreach (var daemon in (await FindAsync(Name, pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running))
+        foreach (var daemon in await FindAsync(Name, pipeline, cancellationToken, running: true))
         {
             var change = string.Create(
                 CultureInfo.InvariantCulture,

@@ -14,6 +14,7 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Management.Automation;
-using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -13,11 +12,12 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     // Poolers come one by one through the pipeline, and are paused together.
     private readonly Dictionary<PgClusterSession, List<PoolerInfo>> _chosen = [];
 
-    /// <summary>The names of the poolers. A name without wildcards must match a pooler.</summary>
+    /// <summary>The poolers, as names or objects. At least one pooler must match.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("pooler")]
     [ArgumentCompleter(typeof(PoolerCompleter))]
     public string[] Name { get; set; } = [];
 
@@ -78,11 +78,13 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     /// <inheritdoc/>
     protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
         // All at once: one after the other, the first would be resumed by its expiry while the last is still being paused.
-        Task.WhenAll(_chosen.Select(c => SuspendAsync(c.Key.Use(), c.Value, pipeline, cancellationToken)));
+        Task.WhenAll(_chosen.Select(c => SuspendAsync(c.Key, c.Value, pipeline, cancellationToken)));
 
     private async Task SuspendAsync(
-        ClusterConnection cluster, List<PoolerInfo> chosen, CmdletPipeline pipeline, CancellationToken cancellationToken)
+        PgClusterSession session, List<PoolerInfo> chosen, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        var cluster = session.Use();
+        pipeline.Origin = session.Origin;
         var paused = await EachAsync(
             chosen,
             async pooler =>

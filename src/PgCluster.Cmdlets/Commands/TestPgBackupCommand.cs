@@ -33,6 +33,7 @@ public sealed class TestPgBackupCommand : ClusterCmdlet
     /// <summary>The node on which the temporary server runs. The default is a standby.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string? Node { get; set; }
 
@@ -73,8 +74,9 @@ public sealed class TestPgBackupCommand : ClusterCmdlet
         async Task<string?> CheckAsync(RestoredServer server) =>
             await InvokeAsync(RunScript, ScriptBlock, server) ?? await InvokeAsync(RunPester, file, server);
 
-        Task<string?> InvokeAsync(string script, object? argument, RestoredServer server) => pipeline.AskAsync(_ =>
+        Task<string?> InvokeAsync(string script, object? argument, RestoredServer server) => pipeline.RunScriptAsync(Session, _ =>
         {
+            ObjectOrigins.Mark(server, Session.Origin);
             try
             {
                 (argument is null ? null : System.Management.Automation.ScriptBlock.Create(script))?.Invoke(argument, server);

@@ -49,7 +49,7 @@ public sealed class TestPgClusterCommand : ClusterCmdlet
         {
             foreach (var check in checks)
             {
-                await pipeline.WriteAsync(Noted(check, "Cluster", Session.Cluster));
+                await pipeline.WriteAsync(check);
             }
 
             return;

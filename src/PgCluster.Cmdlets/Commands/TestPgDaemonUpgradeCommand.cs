@@ -13,13 +13,14 @@ public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("daemon")]
     [ArgumentCompleter(typeof(DaemonCompleter))]
     public string[]? Name { get; set; }
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        foreach (var daemon in (await FindAsync(NamesBelow(Name), pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running))
+        foreach (var daemon in await FindAsync(NamesBelow(Name), pipeline, cancellationToken, running: true))
         {
             pipeline.Verbose($"Testing {daemon.Program} as the successor of {daemon.Name} (pid {daemon.Pid} on {daemon.Machine}).");
             await pipeline.WriteAsync(await Cluster.RehearseDaemonAsync(daemon, cancellationToken));

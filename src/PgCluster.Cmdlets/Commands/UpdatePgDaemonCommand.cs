@@ -17,6 +17,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("daemon")]
     [ArgumentCompleter(typeof(DaemonCompleter))]
     public string[]? Name { get; set; }
 
@@ -41,8 +42,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
             _chosen[Session] = chosen = new HashSet<string>(StringComparer.Ordinal);
         }
 
-        chosen.UnionWith((await FindAsync(NamesBelow(Name), pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running)
-            .Select(d => d.Name));
+        chosen.UnionWith((await FindAsync(NamesBelow(Name), pipeline, cancellationToken, running: true)).Select(d => d.Name));
     }
 
     /// <inheritdoc/>
@@ -50,6 +50,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
     {
         foreach (var (session, chosen) in _chosen.Where(c => c.Value.Count > 0))
         {
+            pipeline.Origin = session.Origin;
             var request = new DaemonUpgradeRequest
             {
                 Names = [.. chosen],

@@ -19,6 +19,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Name { get; set; }
 
@@ -59,11 +60,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
     {
         foreach (var (session, chosen) in _chosen)
         {
-            if (chosen is { Count: 0 })
-            {
-                continue;
-            }
-
+            pipeline.Origin = session.Origin;
             pipeline.Verbose($"Waiting for {(chosen is null ? "all nodes" : string.Join(", ", chosen))} of cluster '{session.Cluster}'.");
             foreach (var node in await session.Use()
                 .WaitForNodesAsync(chosen, For, Timeout, nodes => Show(pipeline, session.Cluster, nodes), cancellationToken))

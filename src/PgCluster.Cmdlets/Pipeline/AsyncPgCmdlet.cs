@@ -14,6 +14,13 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     /// <summary>Cancelled by Ctrl+C and whatever else stops the pipeline.</summary>
     protected CancellationToken StopToken => _stop.Token;
 
+    /// <summary>The cluster of the output, unless <see cref="CmdletPipeline.Origin"/> is set.</summary>
+    internal virtual ClusterOrigin? OutputOrigin => null;
+
+    /// <summary>True if the cmdlet neither changes a cluster nor waits for it. Only a query may select nothing.</summary>
+    private protected bool IsQuery =>
+        MyInvocation.MyCommand is CmdletInfo { Verb: "Get" or "Test" or "Watch" or "Show" or "Export" or "Compare" };
+
     /// <summary>
     /// On the pipeline thread, before <see cref="BeginAsync"/>: for what only that thread may do, such as resolving paths.
     /// </summary>

@@ -19,6 +19,7 @@ public sealed class CmdletPipeline : IDisposable
     private static readonly AsyncLocal<CmdletPipeline?> Ambient = new();
 
     private readonly AsyncPgCmdlet _cmdlet;
+    private readonly AsyncLocal<ClusterOrigin?> _origin = new();
     private readonly CancellationTokenSource _cancel;
     private readonly CancellationToken _token;
     private readonly BlockingCollection<Item> _queue = [];
@@ -45,10 +46,21 @@ public sealed class CmdletPipeline : IDisposable
         set => Ambient.Value = value;
     }
 
+    /// <summary>The cluster of what the calling method writes. Set it to write the results of several clusters at the end.</summary>
+    internal ClusterOrigin? Origin
+    {
+        get => _origin.Value ?? _cmdlet.OutputOrigin;
+        set => _origin.Value = value;
+    }
+
     /// <summary>Writes an object; waits while <see cref="Capacity"/> of them are not taken yet. Dropped when the cmdlet is over.</summary>
     /// <exception cref="OperationCanceledException">The cmdlet was stopped.</exception>
-    public Task WriteAsync(object value) => WriteBoundedAsync(cmdlet =>
+    public Task WriteAsync(object value) => WriteFromAsync(Origin, value);
+
+    /// <summary>Writes an object that belongs to the given cluster.</summary>
+    internal Task WriteFromAsync(ClusterOrigin? origin, object value) => WriteBoundedAsync(cmdlet =>
     {
+        ObjectOrigins.Mark(value, origin);
         if (value is OperationReport)
         {
             // A bar that is still shown would be drawn again for each line of the report.
@@ -135,6 +147,10 @@ public sealed class CmdletPipeline : IDisposable
 
         return reply.Task;
     }
+
+    /// <summary>Runs a user's script on the pipeline thread, with <paramref name="session"/> as the default session.</summary>
+    internal Task<T> RunScriptAsync<T>(PgClusterSession? session, Func<PSCmdlet, T> script) =>
+        AskAsync(cmdlet => session is null ? script(cmdlet) : RunspaceSessions.Current.WithDefault(session, () => script(cmdlet)));
 
     /// <summary>ShouldProcess, with what kept it from being asked.</summary>
     /// <param name="description">What -WhatIf prints.</param>

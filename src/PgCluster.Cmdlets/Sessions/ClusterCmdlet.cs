@@ -4,25 +4,24 @@ using PgCluster.Client;
 namespace PgCluster.Cmdlets;
 
 /// <summary>
-/// Base of the cmdlets that work on a cluster. Which one: -Connection, else -ConfigFile, else the runspace's default session, else the
-/// environment variable PGCLUSTER_CONFIG_FILE. What is opened for the cmdlet alone is closed with it.
+/// Base of the cmdlets that work on a cluster. <see cref="ClusterChoice"/> selects the cluster. A session that is opened
+/// for the cmdlet is closed with it.
 /// </summary>
 public abstract class ClusterCmdlet : AsyncPgCmdlet
 {
     private readonly Dictionary<string, PgClusterSession> _own = new(StringComparer.Ordinal);
-    private PgClusterSession? _default;
+    private ClusterChoice _choice = null!;
     private PgClusterSession? _session;
-    private string? _file;
-    private string? _recordOf;
     private bool _recordIsCluster;
     private bool _nameIsGiven;
     private bool _fileIsGiven;
+    private bool _connectionIsGiven;
     private CmdletPipeline? _pipeline;
 
     /// <summary>
     /// The cluster to use, as a session from <c>Connect-PgCluster</c> or the name of a connected cluster. Without <c>-Connection</c> and
-    /// <c>-ConfigFile</c>, the cmdlet uses the default session, and then the file in <c>PGCLUSTER_CONFIG_FILE</c>. A piped node or pooler
-    /// selects the session of its own cluster.
+    /// <c>-ConfigFile</c>, the cmdlet uses the default session, and then the file in <c>PGCLUSTER_CONFIG_FILE</c>. An input object, such
+    /// as a node, selects its own cluster.
     /// </summary>
     [Parameter(ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [SessionFromName]
@@ -35,6 +34,11 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     [Parameter(ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     public string? ConfigFile { get; set; }
+
+    internal override ClusterOrigin? OutputOrigin => _session?.Origin;
+
+    /// <summary>False if the command says nothing about its cluster.</summary>
+    private protected bool IsClusterSpecified => _choice.IsSpecified;
 
     /// <summary>The session the record at hand goes to; opened when it is asked for first.</summary>
     private protected PgClusterSession Session => _session ??= Resolve();
@@ -64,27 +68,26 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         // What is bound before the first record comes from the command line.
         _nameIsGiven = MyInvocation.BoundParameters.ContainsKey("Name");
         _fileIsGiven = MyInvocation.BoundParameters.ContainsKey(nameof(ConfigFile));
+        _connectionIsGiven = MyInvocation.BoundParameters.ContainsKey(nameof(Connection));
     }
 
     /// <inheritdoc/>
     protected override void PrepareProcess()
     {
         _recordIsCluster = !_fileIsGiven && ConfigFile is not null && !_nameIsGiven;
-        var sessions = RunspaceSessions.Current;
-        _default = sessions.Default;
-        _recordOf = MyInvocation.ExpectingInput ? sessions.TakePipedCluster() : null;
-        if (!IsOfRecord(_default))
+        _choice = new()
         {
-            _default = sessions.Open.FirstOrDefault(IsOfRecord) ?? _default;
-        }
-
-        _file = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile);
+            Connection = Connection,
+            ConnectionIsNull = Connection is null && MyInvocation.BoundParameters.ContainsKey(nameof(Connection)),
+            File = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile),
+            Inputs = CmdletInput.Origins(this),
+            IsQuery = IsQuery,
+        };
     }
 
     /// <inheritdoc/>
     protected sealed override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        _session = null;
         _pipeline = pipeline;
         try
         {
@@ -93,6 +96,10 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         catch (PgClusterException e) when (ContinuesAfterError && MyInvocation.ExpectingInput)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
+        }
+        finally
+        {
+            _session = null;
         }
     }
 
@@ -126,7 +133,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// </summary>
     private protected async Task<List<string>> NodesNamedAsync(string[]? names, CancellationToken cancellationToken)
     {
-        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), names, n => n);
+        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), names, n => n, !IsQuery);
         return missing is [var unknown, ..] ? throw NoSuchNode(unknown) : found;
     }
 
@@ -166,35 +173,12 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
 
     private PgClusterSession Resolve()
     {
-        if (Connection is { } given)
+        if (_fileIsGiven && !_connectionIsGiven && Connection is { } piped)
         {
-            return given;
+            // A piped session is input like any other, so it must agree with -ConfigFile.
+            _ = (_choice with { Connection = null, Inputs = [piped.Origin] }).Resolve(OpenOwn);
         }
 
-        if (_file is null && _default is { } open)
-        {
-            return Verified(open);
-        }
-
-        var file = _file ?? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable);
-        if (string.IsNullOrEmpty(file))
-        {
-            throw ErrorTable.Own(ErrorTable.NotConnected, "no cluster is connected or specified");
-        }
-
-        return _file is null ? Verified(OpenOwn(file)) : OpenOwn(file);
+        return _choice.Resolve(OpenOwn) ?? throw ErrorTable.Own(ErrorTable.NotConnected, "no cluster is connected or specified");
     }
-
-    private bool IsOfRecord(PgClusterSession? session) =>
-        _recordOf is null || string.Equals(session?.Cluster, _recordOf, StringComparison.OrdinalIgnoreCase);
-
-    /// <summary>A piped object of another cluster must not be mistaken for the object of the same name in the default one.</summary>
-    private PgClusterSession Verified(PgClusterSession session) => IsOfRecord(session)
-        ? session
-        : throw new PgClusterException(
-            Reason.InvalidArgument,
-            $"the pipeline input belongs to cluster '{_recordOf}', but '{session.Cluster}' is connected; use -Connection or -ConfigFile")
-        {
-            Target = _recordOf
-        };
 }

@@ -22,6 +22,7 @@ public sealed class PgClusterSession
         Cluster = connection.Name;
         ConfigFile = connection.ConfigFile;
         OpenedAt = openedAt;
+        Origin = new(Cluster, ConfigFile, connection.StateAddresses);
     }
 
     /// <summary>Number of the session in this process.</summary>
@@ -54,6 +55,8 @@ public sealed class PgClusterSession
     /// <summary>True when it is the default session of the runspace that asks.</summary>
     public bool IsDefault => Cmdlets.RunspaceSessions.Current.Default == this;
 
+    internal Cmdlets.ClusterOrigin Origin { get; }
+
     /// <summary>Names of the poolers seen so far, for completion.</summary>
     internal IReadOnlyList<string> KnownPoolers
     {
@@ -79,6 +82,10 @@ public sealed class PgClusterSession
         string? configFile, IReadOnlyDictionary<string, string> overrides, (string, Func<string>)? login,
         CancellationToken cancellationToken) => new(
         await ClusterConnection.OpenPatroniAsync(configFile, overrides, login, Log, cancellationToken), TimeProvider.System.GetUtcNow());
+
+    /// <summary>True also for the same file with other addresses, as after a playground was created again.</summary>
+    internal bool IsSameCluster(PgClusterSession other) =>
+        Origin.Matches(other.Origin) || (ConfigFile is not null && ConfigFile == other.ConfigFile && Cluster == other.Cluster);
 
     /// <summary>The open connection.</summary>
     internal ClusterConnection Use() => IsOpen

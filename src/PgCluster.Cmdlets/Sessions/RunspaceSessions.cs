@@ -12,7 +12,6 @@ internal sealed class RunspaceSessions
     private readonly List<PgClusterSession> _open = [];
     private readonly HashSet<string> _playgrounds = new(StringComparer.Ordinal);
     private PgClusterSession? _default;
-    private string? _pipedCluster;
 
     /// <summary>Those of the runspace this thread runs. To be called on a pipeline thread.</summary>
     public static RunspaceSessions Current =>
@@ -79,18 +78,49 @@ internal sealed class RunspaceSessions
         }
     }
 
-    /// <summary>
-    /// Notes the cluster of the record that is being bound; null when it names none. To be called on the pipeline thread, as its
-    /// counterpart.
-    /// </summary>
-    public void NotePipedCluster(string? cluster) => _pipedCluster = cluster;
-
-    /// <summary>The cluster of the record that was bound last, once.</summary>
-    public string? TakePipedCluster()
+    /// <summary>An open session of a cluster: the preferred one if it matches, else the latest. Null if there is none.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: different clusters match.</exception>
+    public PgClusterSession? Find(ClusterOrigin origin, PgClusterSession? preferred = null)
     {
-        var cluster = _pipedCluster;
-        _pipedCluster = null;
-        return cluster;
+        var found = Open.Where(s => origin.Matches(s.Origin)).OrderBy(s => s != preferred).ToList();
+        return origin.Addresses is null && found.Find(s => !s.IsSameCluster(found[0])) is { } other
+            ? throw new PgClusterException(
+                Reason.InvalidArgument, $"more than one connected cluster is named '{origin.Name}': {found[0].Origin} and {other.Origin}")
+            {
+                Target = origin.Name,
+                Remedy = "pass a session from Get-PgClusterSession to -Connection",
+            }
+            : found.FirstOrDefault();
+    }
+
+    /// <summary>Runs an action with a session as the default, and then restores the previous default.</summary>
+    public T WithDefault<T>(PgClusterSession session, Func<T> action)
+    {
+        var (previous, isTemporary) = (Default, !Open.Contains(session));
+        lock (_gate)
+        {
+            _default = session;
+            if (isTemporary)
+            {
+                _open.Add(session);
+            }
+        }
+
+        try
+        {
+            return action();
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _default = previous is { IsOpen: true } ? previous : null;
+                if (isTemporary)
+                {
+                    _open.Remove(session);
+                }
+            }
+        }
     }
 
     /// <summary>Notes a playground's name for completion.</summary>

@@ -6,10 +6,11 @@ namespace PgCluster.Cmdlets;
 internal static class NamePattern
 {
     /// <summary>
-    /// Those of <paramref name="items"/> that any of <paramref name="names"/> matches, each once, in the order of the items; and the names
-    /// without wildcard that matched nothing, which is an error where an empty wildcard is not.
+    /// Returns the items that match any of the names, in their own order, and the names to report as errors. These are the unmatched names
+    /// without wildcards or, if <paramref name="mustSelect"/> is set and nothing matches, all names.
     /// </summary>
-    public static (List<T> Found, List<string> Missing) Select<T>(IReadOnlyList<T> items, string[]? names, Func<T, string> nameOf)
+    public static (List<T> Found, List<string> Missing) Select<T>(
+        IReadOnlyList<T> items, string[]? names, Func<T, string> nameOf, bool mustSelect = false)
     {
         if (names is null or [])
         {
@@ -17,10 +18,10 @@ internal static class NamePattern
         }
 
         var patterns = names.Select(n => new WildcardPattern(n, WildcardOptions.IgnoreCase | WildcardOptions.CultureInvariant)).ToArray();
-        var missing = names.Where((name, i) =>
-            !WildcardPattern.ContainsWildcardCharacters(name) && !items.Any(item => patterns[i].IsMatch(nameOf(item))));
-        return ([.. items.Where(item => patterns.Any(p => p.IsMatch(nameOf(item))))],
-            [.. missing.Distinct(StringComparer.OrdinalIgnoreCase)]);
+        var found = items.Where(item => patterns.Any(p => p.IsMatch(nameOf(item)))).ToList();
+        var missing = mustSelect && found.Count == 0 ? names : names.Where((name, i) =>
+            !WildcardPattern.ContainsWildcardCharacters(name) && !found.Any(item => patterns[i].IsMatch(nameOf(item))));
+        return (found, [.. missing.Distinct(StringComparer.OrdinalIgnoreCase)]);
     }
 
     /// <summary>The same where a name that matches nothing ends the command; <paramref name="what"/> says what the items are.</summary>

@@ -1,0 +1,87 @@
+using PgCluster.Client;
+
+namespace PgCluster.Cmdlets;
+
+/// <summary>The rule for the cluster on which a cmdlet acts, as about_PgCluster describes it. Create it on the pipeline thread.</summary>
+internal sealed record ClusterChoice
+{
+    private readonly PgClusterSession? _default = RunspaceSessions.Current.Default;
+    private readonly RunspaceSessions _sessions = RunspaceSessions.Current;
+
+    public PgClusterSession? Connection { get; init; }
+
+    /// <summary>The full path of -ConfigFile.</summary>
+    public string? File { get; init; }
+
+    /// <summary>The clusters of the arguments and of the pipeline object.</summary>
+    public IReadOnlyList<ClusterOrigin> Inputs { get; init; } = [];
+
+    /// <summary>True if -Connection was bound to null, which usually comes from a variable that is not set.</summary>
+    public bool ConnectionIsNull { get; init; }
+
+    /// <summary>True if the cmdlet neither changes a cluster nor waits for it.</summary>
+    public bool IsQuery { get; init; }
+
+    /// <summary>False if the command says nothing about its cluster.</summary>
+    public bool IsSpecified => Connection is not null || File is not null || Inputs.Count > 0 || ConnectionIsNull;
+
+    /// <summary>The one cluster of all inputs, or null if none of them names a cluster.</summary>
+    public static ClusterOrigin? Common(IEnumerable<ClusterOrigin> inputs)
+    {
+        var known = inputs.Where(o => o != ObjectOrigins.Lost).OrderBy(o => (o.Addresses is null, o.ConfigFile is null)).ToList();
+        return known.Find(o => !o.Matches(known[0])) is { } other
+            ? throw Refusal($"the input belongs to different clusters, {known[0]} and {other}", "run the cmdlet once for each cluster")
+            : known.FirstOrDefault();
+    }
+
+    /// <summary>The session to use, or null if no cluster is specified or connected.</summary>
+    /// <param name="open">Opens a configuration file for this command.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: the cluster is ambiguous or in conflict.</exception>
+    public PgClusterSession? Resolve(Func<string, PgClusterSession> open)
+    {
+        if (ConnectionIsNull && !IsQuery)
+        {
+            throw Refusal("-Connection is null", "pass a session or a cluster name, or omit -Connection to use the default session");
+        }
+
+        var session = Connection ?? (File is null ? null : open(File));
+        if (Common(Inputs) is not { } origin)
+        {
+            return session ?? Default(open);
+        }
+
+        session ??= _sessions.Find(origin, preferred: _default) ?? (origin.ConfigFile is { } file ? open(file) : FromEnvironment(open));
+        return (session ?? _default) switch
+        {
+            null => null,
+            var found when origin.Matches(found.Origin) => found,
+            var other when Connection is not null || File is not null => throw Refusal(
+                $"the input belongs to cluster {origin}, but cluster {other.Origin} was specified",
+                "omit -Connection and -ConfigFile, or pass names instead of objects"),
+            _ => throw Refusal($"the input belongs to cluster {origin}, which is not connected", "run Connect-PgCluster for that cluster"),
+        };
+    }
+
+    private PgClusterSession? Default(Func<string, PgClusterSession> open)
+    {
+        var session = _default ?? FromEnvironment(open);
+        if (session is null || !IsSpecified)
+        {
+            return session;
+        }
+
+        var cause = ConnectionIsNull ? "-Connection is null" : "the input has no property Cluster";
+        if (_sessions.Open.Any(other => !other.IsSameCluster(session)))
+        {
+            throw Refusal($"{cause}, and more than one cluster is connected", "specify the cluster with -Connection");
+        }
+
+        CmdletPipeline.Current?.Warning($"Using cluster '{session.Cluster}', because {cause}.");
+        return session;
+    }
+
+    private static PgClusterSession? FromEnvironment(Func<string, PgClusterSession> open) =>
+        Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable) is { Length: > 0 } file ? open(file) : null;
+
+    private static PgClusterException Refusal(string message, string remedy) => new(Reason.InvalidArgument, message) { Remedy = remedy };
+}

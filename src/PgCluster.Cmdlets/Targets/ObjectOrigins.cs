@@ -1,0 +1,85 @@
+using System.Collections.Concurrent;
+using System.Management.Automation;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+
+namespace PgCluster.Cmdlets;
+
+/// <summary>
+/// Records the cluster of every object that a cmdlet returns. A record without a property Cluster gets one as a note property, because
+/// the same records are also stored in etcd, sent between agents and printed by --json.
+/// </summary>
+internal static class ObjectOrigins
+{
+    private const string Property = "Cluster";
+
+    private static readonly ConditionalWeakTable<object, ClusterOrigin> Origins = [];
+    private static readonly ConcurrentDictionary<Type, PropertyInfo[]> NestedProperties = [];
+
+    /// <summary>The origin of an object that came from a cluster but no longer says which, as after Select-Object Name.</summary>
+    public static ClusterOrigin Lost { get; } = new("");
+
+    /// <summary>Marks a record of the model and the records nested in it. A record keeps its first origin.</summary>
+    public static void Mark(object? value, ClusterOrigin? origin)
+    {
+        if (Unwrap(value) is not { } record || !IsModel(record.GetType()))
+        {
+            return;
+        }
+
+        var name = record.GetType().GetProperty(Property)?.GetValue(record) as string;
+        origin = record is PlaygroundInfo playground ? new(playground.Name, playground.ConfigFile)
+            : name is { Length: > 0 } && name != origin?.Name ? new(name)
+            : origin;
+        if (origin is null || !Origins.TryAdd(record, origin))
+        {
+            return;
+        }
+
+        if (name is null)
+        {
+            PSObject.AsPSObject(value).Properties.Add(new PSNoteProperty(Property, origin.Name));
+        }
+
+        foreach (var nested in NestedProperties.GetOrAdd(record.GetType(), FindNested).Select(property => property.GetValue(record)))
+        {
+            foreach (var item in nested as IEnumerable<object?> ?? [nested])
+            {
+                Mark(item, origin);
+            }
+        }
+    }
+
+    /// <summary>A new string instance that keeps the origin of the object from which the name was taken.</summary>
+    public static string NameFrom(PSObject source, string name)
+    {
+        var copy = new string(name.AsSpan());
+        if (Of(source) is { } origin)
+        {
+            Origins.Add(copy, origin);
+        }
+
+        return copy;
+    }
+
+    /// <summary>The cluster of a value, or null if it has none. Call it on the pipeline thread: a property can be a script.</summary>
+    public static ClusterOrigin? Of(object? value) => Unwrap(value) switch
+    {
+        null => null,
+        PgClusterSession session => session.Origin,
+        var known when Origins.TryGetValue(known, out var origin) => origin,
+        _ => FromProperties(PSObject.AsPSObject(value)),
+    };
+
+    public static object? Unwrap(object? value) => value is PSObject wrapped ? wrapped.BaseObject : value;
+
+    public static bool IsModel(Type type) => type.IsClass && type.Assembly == typeof(ClusterNode).Assembly;
+
+    private static ClusterOrigin? FromProperties(PSObject value) =>
+        Unwrap(value.Properties[Property]?.Value) is string { Length: > 0 } name ? new(name)
+        : value.TypeNames.Any(type => type.Contains(".PgCluster.", StringComparison.Ordinal)) ? Lost
+        : null;
+
+    private static PropertyInfo[] FindNested(Type type) =>
+        [.. type.GetProperties().Where(p => p.CanWrite && p.PropertyType.GenericTypeArguments.Append(p.PropertyType).Any(IsModel))];
+}
