@@ -541,7 +541,7 @@ Describe 'A pooler' -Tag Cluster {
         $done.Name | Should -Be 'app'
         $failure[0].FullyQualifiedErrorId | Should -Be 'PoolerNotFound,PgCluster.Commands.SuspendPgPoolerCommand'
         $failure[0].TargetObject | Should -Be 'nobody'
-        Suspend-PgPooler no-such-* | Should -BeNullOrEmpty
+        { Suspend-PgPooler no-such-* } | Should -Throw -ErrorId 'PoolerNotFound,*'
     }
 
     It 'is known to completion once it was seen' {

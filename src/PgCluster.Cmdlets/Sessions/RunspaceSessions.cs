@@ -88,7 +88,7 @@ internal sealed class RunspaceSessions
                 Reason.InvalidArgument, $"more than one connected cluster is named '{origin.Name}': {found[0].Origin} and {other.Origin}")
             {
                 Target = origin.Name,
-                Remedy = "pass a session from Get-PgClusterSession to -Connection",
+                Remedy = "use -Connection with a session from Get-PgClusterSession",
             }
             : found.FirstOrDefault();
     }
