@@ -95,6 +95,7 @@ internal sealed partial class ClusterConnection
         var view = await viewing;
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)) : null;
         var backups = BackupCheckup.RunAsync(site.Scope, view, cancellationToken);
+        var access = AccessBypassCheckup.RunAsync(site.Scope, view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
         var servers = await settings;
         var hosts = PoolerAccess.Hosts(site.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
@@ -112,7 +113,7 @@ internal sealed partial class ClusterConnection
             ClockOffsets = await clocks,
             Settings = servers,
             Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken),
-        }).Concat(await backups).Concat(await certificates).ToArray();
+        }).Concat(await access).Concat(await backups).Concat(await certificates).ToArray();
     }
 
     /// <summary>

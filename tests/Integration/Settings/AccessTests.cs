@@ -36,6 +36,38 @@ public sealed class AccessTests(SettingsLab lab)
 
     [Fact]
     [Trait("Run", "all")]
+    public async Task Rejecting_an_address_admits_no_rejected_role_and_the_plan_names_the_logins_that_it_admits()
+    {
+        string[] rules = ["host template1 app all reject", "host all all 127.9.9.9/32 reject"];
+        await lab.WaitUntilSoundAsync();
+        foreach (var rule in rules)
+        {
+            await lab.ApplyAsync(new() { AddRules = [rule] });
+            foreach (var node in lab.Names)
+            {
+                var error = await Assert.ThrowsAsync<PostgresException>(() => lab.ConnectAsync(node, "app", "template1"));
+                Assert.Equal(PostgresErrorCodes.InvalidAuthorizationSpecification, error.SqlState);
+            }
+        }
+
+        Assert.Contains(await lab.Cluster.CheckAsync(ClusterLab.Token), c => c is { Name: "AccessBypass", Status: CheckStatus.Passed });
+
+        // Version 0.2.0 wrote the pooler's rule before both rejections.
+        var file = lab.FileOf("pg02", "pg_hba.conf");
+        var lines = await File.ReadAllLinesAsync(file, ClusterLab.Token);
+        await File.WriteAllLinesAsync(file, lines.OrderBy(line => !line.Contains('#', StringComparison.Ordinal)), ClusterLab.Token);
+        var bypass = Assert.Single(await lab.Cluster.CheckAsync(ClusterLab.Token), check => check.Name == "AccessBypass");
+        Assert.Equal(CheckStatus.Failed, bypass.Status);
+        Assert.Matches("pg02.* app on template1 from 127.0.0.1", bypass.Evidence);
+
+        var removal = await lab.ApplyAsync(new() { RemoveRules = rules });
+        Assert.Contains(removal.Plan.Checks, check => check is { Name: "AccessAdmits", Status: CheckStatus.Warning }
+            && check.Evidence.Contains("app on template1", StringComparison.Ordinal));
+        await using var admitted = await lab.ConnectAsync("pg01", "app", "template1");
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
     public async Task No_rule_locks_the_nodes_or_the_poolers_out()
     {
         await lab.WaitUntilSoundAsync();

@@ -13,8 +13,11 @@ internal sealed class SettingsCommands(NodeContext node) : ISettingsAgent
     // A reload takes milliseconds. A server that still has the old revision after this time has ignored it.
     private static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(5);
 
-    public Task<NodeConfiguration> ReadAsync(CancellationToken cancellationToken) => node.Server.Configuration.ReadAsync(
-        [.. node.Config.Nodes.Select(n => n.Host).Union(ManagedAccess.PoolerHosts(node.Config))], cancellationToken);
+    public async Task<NodeConfiguration> ReadAsync(CancellationToken cancellationToken)
+    {
+        string[] hosts = [.. node.Config.Nodes.Select(n => n.Host).Union(ManagedAccess.PoolerHosts(node.Config))];
+        return await node.Server.Configuration.ReadAsync(hosts, cancellationToken) with { KeepsRuleOrder = true };
+    }
 
     public async Task<SettingsTrial> TryAsync(SettingsRevision revision, CancellationToken cancellationToken)
     {

@@ -21,6 +21,7 @@ internal static class AccessChecks
         return
         [
             .. refusals.Length > 0 ? refusals : [new(Sessions, CheckStatus.Passed, "the new rules accept every connected session")],
+            .. AdmissionChecks.Run(survey.Servers, proposal.Before.Access, proposal.Next.Access, config),
             .. from rule in added
                let earlier = rules.TakeWhile(r => r != rule).FirstOrDefault(r => HbaMatcher.Shadows(r, rule))
                where earlier is not null

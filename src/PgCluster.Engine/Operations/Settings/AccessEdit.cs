@@ -52,7 +52,7 @@ internal static class AccessEdit
             rules.Insert(position++ ?? PositionOf(rule, rules), rule);
         }
 
-        return access with { Revision = revision, Rules = [.. rules.Select(rule => rule.ToString())] };
+        return access with { Revision = revision, Rules = [.. rules.Select(rule => rule.ToString())], IsOrderVerified = true };
     }
 
     /// <summary>A rejection precedes all rules, unless it rejects every login. Any other rule precedes those that would hide it.</summary>

@@ -44,13 +44,13 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
         _ => null,
     };
 
-    private bool? AddressMatches(string pattern, string? address) =>
+    public bool? AddressMatches(string pattern, string? address) =>
         address is null || pattern == "all" ? true
         : Network(pattern) is { } network ? IPAddress.TryParse(address, out var client) && network.Contains(client)
         : addresses.GetValueOrDefault(pattern) is { Count: > 0 } resolved ? resolved.Contains(address)
         : null;
 
-    private static bool? DatabaseMatches(string name, SessionLogin login) => (name, login.Database) switch
+    public static bool? DatabaseMatches(string name, SessionLogin login) => (name, login.Database) switch
     {
         (_, null) => name == "replication",
         ("all", _) => true,
@@ -60,7 +60,7 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
         (_, var database) => NameMatches(name, database),
     };
 
-    private static bool? UserMatches(string name, SessionLogin login) => name switch
+    public static bool? UserMatches(string name, SessionLogin login) => name switch
     {
         "all" => true,
         ['+', .. var role] => login.Roles.Append(login.User).Contains(Unquote(role)),
@@ -72,7 +72,7 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
     private static bool? Any(string list, Func<string, bool?> matches) =>
         HbaRule.Split(list).Aggregate((bool?)false, (result, name) => result | matches(name));
 
-    private static string Unquote(string name) =>
+    public static string Unquote(string name) =>
         name is ['"', .. var inner, '"'] ? inner.Replace("\"\"", "\"", StringComparison.Ordinal) : name;
 
     private static IPNetwork? Network(string address) => IPNetwork.TryParse(address, out var network) ? network : null;

@@ -13,26 +13,19 @@ internal static class ManagedAccess
     /// The rules for agents and replication come first, so that no other rule can lock a node out. The rules for poolers come as late as
     /// possible, so that managed rules can reject single roles and databases there.
     /// </summary>
-    public static IReadOnlyList<HbaRule> Compose(AccessRules access, ClusterConfig config)
-    {
-        HbaRule[] rules = [.. access.Rules.Select(HbaRule.Parse)];
-        string[] nodes = [.. config.Nodes.Select(node => node.Host).Distinct()];
-        var end = FirstCatchAll(rules);
-        return
-        [
-            .. nodes.Select(host => Rule(access.Agents, "all", NewServerAccess.Quote(config.Postgres.User), host)),
-            .. nodes.Select(host => Rule(access.Replication, "replication", NewServerAccess.Quote(config.Postgres.ReplicationUser), host)),
-            .. rules[..end],
-            .. PoolerHosts(config).Select(host => Rule(access.Poolers, "all", "all", host)),
-            .. rules[end..],
-        ];
-    }
+    public static IReadOnlyList<HbaRule> Compose(AccessRules access, ClusterConfig config) =>
+        Compose(access, config, access.IsOrderVerified ? PoolerRulePosition.For : PoolerRulePosition.ForUnverified);
 
-    /// <summary>
-    /// The index of the first rule that rejects all roles on all databases over TCP; the number of rules if there is none.
-    /// </summary>
-    public static int FirstCatchAll(IEnumerable<HbaRule> rules) =>
-        rules.TakeWhile(rule => rule is not { Type: not "local", Database: "all", User: "all", Rejects: true }).Count();
+    /// <summary>The file that an agent without <see cref="NodeConfiguration.KeepsRuleOrder"/> writes.</summary>
+    public static IReadOnlyList<HbaRule> ComposeAsOldAgent(AccessRules access, ClusterConfig config) =>
+        Compose(access, config, (rules, _) => PoolerRulePosition.FirstCatchAll(rules));
+
+    /// <summary>The logins that a file admits only because a pooler's generated rule comes too early.</summary>
+    public static IEnumerable<Admission> Bypasses(IReadOnlyList<HbaRule> file, IReadOnlyDictionary<string, IReadOnlyList<string>> hosts)
+    {
+        var forPoolers = file.ToLookup(rule => rule is { Comment: Generated, User: "all" });
+        return AccessComparison.Admissions([.. Insert(forPoolers[true], [.. forPoolers[false]], PoolerRulePosition.For)], file, hosts);
+    }
 
     /// <summary>The hosts from which the poolers connect. A pooler beside a node may listen on loopback only.</summary>
     public static IEnumerable<string> PoolerHosts(ClusterConfig config) =>
@@ -49,11 +42,18 @@ internal static class ManagedAccess
             0, [], LoginOf(nodes, config.Postgres.Database, config.Postgres.User), LoginOf(nodes, null, config.Postgres.ReplicationUser),
             LoginOf(PoolerHosts(config), HbaMatcher.AnyName, HbaMatcher.AnyName));
 
-        // The generated rule for a pooler comes after the managed rules, so it cannot replace one that precedes a rejection.
         var generated = Compose(access, config);
-        var kept = file.Where(rule => rule.Comment != Generated).ToList();
-        kept.RemoveAll(rule => generated.Any(g => g.Text == rule.Text && (g.User != "all" || !kept.Any(later => later.Rejects))));
-        return access with { Rules = [.. kept.Select(rule => rule.ToString())] };
+        var own = file.Where(rule => rule.Comment != Generated).ToList();
+        return access with
+        {
+            Rules = [.. own.Where((rule, index) => !IsReplaced(rule, own.Skip(index + 1))).Select(rule => rule.ToString())],
+            IsOrderVerified = !Bypasses(file, server.Addresses).Any(),
+        };
+
+        // The generated rule for a pooler comes last, so it cannot replace a rule that precedes another one for the same logins.
+        bool IsReplaced(HbaRule rule, IEnumerable<HbaRule> later) => generated.Any(g => g.Text == rule.Text) && (rule.User != "all"
+            || !(own.Exists(other => other.Rejects)
+                || later.Any(other => other.Method != rule.Method && PoolerRulePosition.Decides(other, HostOf(rule)))));
 
         MemberLogin LoginOf(IEnumerable<string> hosts, string? database, string user) => hosts.SelectMany(matcher.AddressesOf)
             .Select(address => matcher.Find(file, new(address, database, user, usesTls)).Rule)
@@ -61,6 +61,24 @@ internal static class ManagedAccess
                 ? new(found.Type, found.Method)
                 : new("host", "scram-sha-256");
     }
+
+    private static HbaRule[] Compose(AccessRules access, ClusterConfig config, Func<HbaRule[], string, int> position)
+    {
+        string[] nodes = [.. config.Nodes.Select(node => node.Host).Distinct()];
+        var poolers = PoolerHosts(config).Select(host => Rule(access.Poolers, "all", "all", host));
+        return
+        [
+            .. nodes.Select(host => Rule(access.Agents, "all", NewServerAccess.Quote(config.Postgres.User), host)),
+            .. nodes.Select(host => Rule(access.Replication, "replication", NewServerAccess.Quote(config.Postgres.ReplicationUser), host)),
+            .. Insert(poolers, [.. access.Rules.Select(HbaRule.Parse)], position),
+        ];
+    }
+
+    private static IEnumerable<HbaRule> Insert(IEnumerable<HbaRule> poolers, HbaRule[] rules, Func<HbaRule[], string, int> position) =>
+        poolers.Select(rule => (Index: position(rules, HostOf(rule)), Item: rule)).Concat(rules.Index())
+            .OrderBy(entry => entry.Index).Select(entry => entry.Item);
+
+    private static string HostOf(HbaRule generated) => generated.Address.Split('/')[0];
 
     private static HbaRule Rule(MemberLogin login, string database, string user, string host) =>
         new(login.Type, database, user, NewServerAccess.Address(host), login.Method) { Comment = Generated };

@@ -15,6 +15,9 @@ internal sealed record NodeConfiguration(long Revision, IReadOnlyDictionary<stri
     /// <summary>The IP addresses of the hosts that the members and pg_hba.conf name, as the node resolves them.</summary>
     public IReadOnlyDictionary<string, IReadOnlyList<string>> Addresses { get; init; } = new Dictionary<string, IReadOnlyList<string>>();
 
+    /// <summary>False from an agent of version 0.2.0, which ignores <see cref="AccessRules.IsOrderVerified"/>.</summary>
+    public bool KeepsRuleOrder { get; init; }
+
     public int Slots { get; init; }
 
     public int LogicalSlots { get; init; }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace PgCluster.Engine.State;
 
@@ -84,7 +85,14 @@ internal sealed record SettingValues(
 /// <summary>The managed rules of pg_hba.conf, and how the generated rules authenticate.</summary>
 /// <param name="Revision">The revision that last changed them. Other revisions leave pg_hba.conf alone.</param>
 internal sealed record AccessRules(
-    long Revision, IReadOnlyList<string> Rules, MemberLogin Agents, MemberLogin Replication, MemberLogin Poolers);
+    long Revision, IReadOnlyList<string> Rules, MemberLogin Agents, MemberLogin Replication, MemberLogin Poolers)
+{
+    /// <summary>
+    /// True when the poolers are known to pass the rules that follow a rejection of all roles. Version 0.2.0 exempted them from those.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsOrderVerified { get; init; }
+}
 
 /// <param name="Type">The connection type, such as hostssl.</param>
 /// <param name="Method">The authentication method, with its options.</param>

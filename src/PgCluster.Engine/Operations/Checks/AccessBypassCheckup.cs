@@ -1,0 +1,47 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Finds the managed rules of pg_hba.conf that a pooler's generated rule hides, as it may in a file of version 0.2.0.</summary>
+internal static class AccessBypassCheckup
+{
+    public const string Name = "AccessBypass";
+
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
+        ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
+    {
+        string[] nodes = [.. view.Nodes.Where(node => node is { AcceptsConnections: true, Settings: not null }).Select(node => node.Name)];
+        if (nodes.Length == 0 || !view.Store.HasQuorum || !await MayBeAffectedAsync(cluster, cancellationToken))
+        {
+            return [];
+        }
+
+        var (servers, unread) = await SettingsSurvey.AskAsync(
+            cluster, nodes, NodeInspection.StepTimeout, (agent, ct) => agent.ReadAsync(ct), cancellationToken);
+        PreflightCheck[] problems =
+        [
+            .. from node in servers
+               from admission in ManagedAccess.Bypasses(SettingsAssessment.RulesIn(node.Value), node.Value.Addresses)
+               select new PreflightCheck(Name, CheckStatus.Failed, $"{node.Key} admits {admission}",
+                   "upgrade all agents, and store the rules again with Set-PgClusterAccess", Reason.InvalidConfiguration),
+            .. unread.Select(node => new PreflightCheck(
+                Name, CheckStatus.Warning, $"could not read pg_hba.conf of {node.Key}: {node.Value.Message}", "check the agent log")),
+        ];
+        return problems.Length > 0 ? problems : [new(Name, CheckStatus.Passed, "the rules for poolers hide no managed rule")];
+    }
+
+    /// <summary>Most clusters have no rule after a catch-all, and their agents need not be asked.</summary>
+    private static async Task<bool> MayBeAffectedAsync(ClusterScope cluster, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return SettingsRecord.Read(await cluster.Store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access is { } access
+                && PoolerRulePosition.FirstCatchAll([.. access.Rules.Select(HbaRule.Parse)]) < access.Rules.Count - 1;
+        }
+        catch (Exception e) when (e is PgClusterException or FormatException)
+        {
+            return true;
+        }
+    }
+}
