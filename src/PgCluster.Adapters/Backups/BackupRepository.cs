@@ -1,3 +1,4 @@
+using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
@@ -21,7 +22,8 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
     public Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken) =>
         engine.QueryAsync([isUpgrade ? "stanza-upgrade" : "stanza-create"], cancellationToken);
 
-    public async Task BackUpAsync(BackupType type, string? requestId, Action<int> progress, CancellationToken cancellationToken)
+    public async Task BackUpAsync(
+        BackupType type, string? requestId, bool isExtra, Action<int> progress, CancellationToken cancellationToken)
     {
         // After a promotion, pgBackRest refuses a backup until pg_control has the new timeline.
         await db.RunAsync("CHECKPOINT", cancellationToken, CheckpointTimeout);
@@ -41,7 +43,8 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
                 [
                     "--type=" + type switch { BackupType.Full => "full", BackupType.Differential => "diff", _ => "incr" }, "--start-fast",
                     .. requestId is null ? Array.Empty<string>() : [$"--annotation={CatalogReader.RequestAnnotation}={requestId}"],
-                    "backup",
+                    .. isExtra ? [$"--annotation={CatalogReader.ExtraAnnotation}=y"] : Array.Empty<string>(),
+                    "--no-expire-auto", "backup",
                 ],
                 progress, cancellationToken);
         }
@@ -52,6 +55,19 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
             // If the archiver is the cause, pgBackRest reports only a timeout. This call then fails with the real error.
             await PushAsync(oldest, cancellationToken);
             throw;
+        }
+    }
+
+    public async Task ExpireAsync(int fullBackups, CancellationToken cancellationToken)
+    {
+        if (engine.HasGeneratedConfig)
+        {
+            await engine.QueryAsync(
+                [string.Create(CultureInfo.InvariantCulture, $"--repo1-retention-full={fullBackups}"), "expire"], cancellationToken);
+        }
+        else if (!await IsExpiryDisabledAsync(cancellationToken))
+        {
+            await engine.QueryAsync(["expire"], cancellationToken);
         }
     }
 
@@ -72,6 +88,11 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
                     Reason.BackupFailed, $"{server.Options.NodeName} did not archive WAL segment {segment} within a minute"));
         }
     }
+
+    /// <summary>Only the help command shows the value that results from all sections and included files.</summary>
+    private async Task<bool> IsExpiryDisabledAsync(CancellationToken cancellationToken) =>
+        (await engine.QueryAsync(["help", "backup", "expire-auto"], cancellationToken)).Split('\n', StringSplitOptions.TrimEntries)
+            .Any(line => line.Split(": ") is ["current", not ("y" or "true")]);
 
     private Task<string> PushAsync(string file, CancellationToken cancellationToken) =>
         engine.QueryAsync(["--no-archive-async", "archive-push", Path.GetFullPath(server.InData($"pg_wal/{file}"))], cancellationToken);

@@ -8,6 +8,7 @@ namespace PgCluster.Adapters.Backups;
 internal static class CatalogReader
 {
     internal const string RequestAnnotation = "pgcluster-request";
+    internal const string ExtraAnnotation = "pgcluster-extra";
 
     private const int NoStanza = 1;
     private const int NoBackup = 2;
@@ -122,6 +123,7 @@ internal static class CatalogReader
         {
             MajorVersion = (int)double.Parse(system.GetProperty("version").GetString()!, CultureInfo.InvariantCulture),
             Backups = [.. backups.Select(ToBackup)],
+            ExtraBackups = [.. backups.Where(one => Annotation(one, ExtraAnnotation) is not null).Select(one => ToBackup(one).Label)],
         };
         var archive = stanza.GetProperty("archive").EnumerateArray().Where(IsOfSystem).Select(one => one.GetProperty("id").GetString());
         return (backups.Count == 0 ? catalog : catalog with { SegmentBytes = SegmentBytesOf(backups[0]) }, archive.FirstOrDefault());
@@ -166,10 +168,13 @@ internal static class CatalogReader
             DatabaseBytes = sizes.GetProperty("size").GetInt64(),
             StoredBytes = sizes.GetProperty("repository").GetProperty("delta").GetInt64(),
             HasDamagedPages = backup.TryGetProperty("error", out var error) && error.ValueKind == JsonValueKind.True,
-            RequestId = backup.TryGetProperty("annotation", out var notes) && notes.ValueKind == JsonValueKind.Object
-                && notes.TryGetProperty(RequestAnnotation, out var id) ? id.GetString() : null,
+            RequestId = Annotation(backup, RequestAnnotation),
         };
     }
+
+    private static string? Annotation(JsonElement backup, string key) =>
+        backup.TryGetProperty("annotation", out var notes) && notes.ValueKind == JsonValueKind.Object
+            && notes.TryGetProperty(key, out var value) ? value.GetString() : null;
 
     private static string StartSegmentOf(JsonElement backup) => backup.GetProperty("archive").GetProperty("start").GetString()!;
 

@@ -25,6 +25,8 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
     internal string Stanza => config.Stanza;
 
+    internal bool HasGeneratedConfig => config.ConfigFile.Length == 0;
+
     internal string ArchiveCommand => $"{ShellCommand} archive-push %p{OwnCommandMark}";
 
     internal string RestoreCommand => $"{ShellCommand} archive-get %f \"%p\"{OwnCommandMark}";

@@ -53,6 +53,7 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
             : ["repo1-cipher-type=aes-256-cbc", "repo1-cipher-pass=" + Secret(config.PassphraseFile)],
         "repo1-bundle=y",
         string.Create(CultureInfo.InvariantCulture, $"repo1-retention-full={config.KeepFull}"),
+        "expire-auto=n",
         "compress-type=zst",
         "lock-path=" + Home,
         "spool-path=" + Home,

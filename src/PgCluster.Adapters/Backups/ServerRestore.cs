@@ -100,12 +100,21 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
         }
     }
 
+    public bool? HasReplaced()
+    {
+        try
+        {
+            return FindReplaced().Any();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
+        {
+            return null;
+        }
+    }
+
     public IReadOnlyList<string> RemoveReplaced()
     {
-        var found = BackupLocation.Find(server.Options.DataDirectory).Select(place => place.Named(ReplacedPrefix))
-            .SelectMany(prefix => Directory.GetDirectories(Path.GetDirectoryName(prefix)!)
-                .Where(path => path.StartsWith(prefix, StringComparison.Ordinal)))
-            .ToList();
+        var found = FindReplaced().ToList();
         foreach (var directory in found)
         {
             if (DataDirectoryProcesses.FindPostmaster(directory) is not null)
@@ -117,6 +126,11 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
         found.ForEach(_places.Delete);
         return found;
     }
+
+    private IEnumerable<string> FindReplaced() =>
+        BackupLocation.Find(server.Options.DataDirectory).Select(place => place.Named(ReplacedPrefix))
+            .SelectMany(prefix => Directory.GetDirectories(Path.GetDirectoryName(prefix)!)
+                .Where(path => path.StartsWith(prefix, StringComparison.Ordinal)));
 
     private async Task<RestoredCopy> RestoreAsync(
         ClusterBackup backup, SideServerAccess? access, int port, Action<string> progress, CancellationToken cancellationToken)

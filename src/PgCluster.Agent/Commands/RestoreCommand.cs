@@ -58,7 +58,7 @@ internal static class RestoreCommand
 
     public static Command CreateComplete()
     {
-        const string Change = "remove the side servers, and the data directories that restores have replaced";
+        const string Change = "remove the side servers and the data directories that restores have replaced, and let backups expire";
         var command = new Command("complete-restore", "Removes the data directory that a restore has replaced, and all side servers.")
             .WithDryRun();
         command.SetAction(async (parsed, cancellationToken) =>

@@ -98,7 +98,7 @@ internal sealed record BackupConfig
         { "s3_ca_file", OptionalPath, b => b.S3CaFile, (b, v) => b with { S3CaFile = v },
             "PEM file with the CA that signed the certificate of the S3 service. Empty for the CAs of the system." },
         { "keep_full", Integer("backups", 1, 9999), b => b.KeepFull, (b, v) => b with { KeepFull = v },
-            "Number of full backups to keep. Older backups and their WAL are removed after each backup." },
+            "Number of full backups to keep. Older backups and their WAL are removed after each backup, except during a restore." },
         { "processes", Integer("processes", 1, 64), b => b.Processes, (b, v) => b with { Processes = v },
             "Number of processes that copy files during a backup or a restore." },
         { "full_interval", Interval, b => b.FullInterval, (b, v) => b with { FullInterval = v },

@@ -19,10 +19,16 @@ internal interface IBackupRepository
     /// <param name="isUpgrade">True to continue an existing stanza after pg_upgrade.</param>
     Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken);
 
-    /// <summary>Takes a backup of the local primary, and removes the backups that have expired.</summary>
+    /// <summary>Takes a backup of the local primary. It removes no other backup.</summary>
     /// <param name="requestId">See <see cref="ClusterBackup.RequestId"/>.</param>
+    /// <param name="isExtra">See <see cref="BackupCatalog.ExtraBackups"/>.</param>
     /// <param name="progress">Receives the percentage of copied bytes.</param>
-    Task BackUpAsync(BackupType type, string? requestId, Action<int> progress, CancellationToken cancellationToken);
+    Task BackUpAsync(BackupType type, string? requestId, bool isExtra, Action<int> progress, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Removes all but the newest full backups, with their WAL and dependent backups. With backup.config_file, its retention applies.
+    /// </summary>
+    Task ExpireAsync(int fullBackups, CancellationToken cancellationToken);
 
     /// <summary>Commits a transaction, and waits until the archive has it. A recovery reaches a time only at a later commit.</summary>
     Task ArchiveCurrentWalAsync(CancellationToken cancellationToken);

@@ -24,6 +24,9 @@ internal interface IServerRestore
     /// </summary>
     Task InstallAsync(string restoreId, CancellationToken cancellationToken);
 
+    /// <summary>True when <see cref="RemoveReplaced"/> would find a directory; null when the disk cannot be read.</summary>
+    bool? HasReplaced();
+
     /// <summary>Removes the data directories that restores have replaced, and returns their paths.</summary>
     IReadOnlyList<string> RemoveReplaced();
 }

@@ -52,6 +52,7 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(RecoveryOrder))]
 [JsonSerializable(typeof(RecoveryState))]
 [JsonSerializable(typeof(RestoreRecord))]
+[JsonSerializable(typeof(RestoreHold))]
 [JsonSerializable(typeof(IReadOnlyList<LostWrite>), TypeInfoPropertyName = "LostWrites")]
 [JsonSerializable(typeof(SettingsRecord))]
 [JsonSerializable(typeof(SettingsRevision))]

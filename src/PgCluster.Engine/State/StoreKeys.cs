@@ -89,6 +89,11 @@ internal sealed record StoreKeys(string Primary)
 
     public const string BackupTest = Backup + "test";
 
+    public const string BackupHold = Backup + "hold";
+
+    /// <summary>The name of the leader, under a lease, while it removes expired backups.</summary>
+    public const string BackupExpiry = Backup + "expiry";
+
     /// <summary>The last restore of the cluster.</summary>
     public const string Restore = "/restore";
 

@@ -17,6 +17,8 @@ public class BackupLab : ClusterLab
     internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     private string? _playgrounds;
+    private string? _binaries;
+    private int _nodes = 3;
     private S3Server? _s3;
 
     public BackupLab()
@@ -42,10 +44,12 @@ public class BackupLab : ClusterLab
 
     protected override bool Backup => true;
 
+    protected override int Nodes => _nodes;
+
     protected override Dictionary<string, string> Settings => new((Options ?? []).UnionBy(
         new Dictionary<string, string>
         {
-            ["synchronous.mode"] = "availability",
+            ["synchronous.mode"] = _nodes > 1 ? "availability" : "performance",
             ["failover.lock_ttl"] = "27s",
             ["failover.health_check_timeout"] = "8s",
             ["backup.passphrase_file"] = PassphraseFile,
@@ -56,9 +60,11 @@ public class BackupLab : ClusterLab
         option => option.Key));
 
     /// <summary>Creates a cluster for one test.</summary>
-    internal static async Task<BackupLab> StartAsync(Dictionary<string, string> options)
+    /// <param name="binaries">The programs of another version of PostgreSQL; null for the installed one.</param>
+    internal static async Task<BackupLab> StartAsync(Dictionary<string, string> options, int nodes = 3, string? binaries = null)
     {
-        var lab = new BackupLab { Options = options };
+        var lab = new BackupLab { Options = options, _nodes = nodes, _binaries = binaries };
+        lab._playgrounds = binaries is null ? null : lab.NewDirectory("old");
         await lab.InitializeAsync();
         return lab;
     }
@@ -82,13 +88,21 @@ public class BackupLab : ClusterLab
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>Loses every host, and creates a new, empty cluster.</summary>
+    /// <summary>Loses every host, and creates a new, empty cluster of the installed version.</summary>
     internal async Task LoseAllHostsAsync()
     {
+        if (Config.Backup.S3 is null)
+        {
+            // The playground's repository would be removed with it.
+            var kept = Options!["backup.repository"] = Path.Combine(Home, "repository");
+            await ProgramRunner.RunCheckedAsync(
+                new ProgramCommand("cp", ["-a", Repository, kept]), Reason.PlaygroundFailed, Patience, TimeProvider.System, Token);
+        }
+
         await base.DisposeAsync();
 
         // All playgrounds in one directory have the same system identifier.
-        _playgrounds = NewDirectory("new");
+        (_playgrounds, _binaries) = (NewDirectory("new"), null);
         await InitializeAsync();
     }
 
@@ -135,6 +149,8 @@ public class BackupLab : ClusterLab
     ];
 
     internal Task<ClusterBackup> BackUpAsync(BackupType type = BackupType.Full) => Cluster.BackUpAsync(type, null, Token);
+
+    internal async Task<string[]> LabelsAsync() => [.. (await Cluster.GetBackupsAsync(Token)).Backups.Select(backup => backup.Label)];
 
     internal Task<BackupTestResult> TestAsync(string? label = null) => Cluster.TestBackupAsync(null, label, null, null, Token);
 
@@ -218,5 +234,7 @@ public class BackupLab : ClusterLab
         return Convert.ToString(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture) ?? "";
     }
 
-    private protected override PlaygroundManager MakeManager() => new(_playgrounds);
+    private protected override PlaygroundManager MakeManager() => new(
+        _playgrounds, TimeProvider.System, options => new AgentLauncher(options.AgentExecutable),
+        () => _binaries is null ? PlaygroundPrograms.Find() : PlaygroundPrograms.Find() with { PostgresBin = _binaries });
 }

@@ -39,6 +39,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
             throw new PgClusterException(Reason.PlanStale, $"the restored server on {restore.Node} has not started yet");
         }
 
+        var hold = await node.Store.GetAsync(StoreKeys.BackupHold, cancellationToken);
         List<string> removed = [];
         if (!recovery.IsIdle && recovery.State is { Order: { Purpose: not RecoveryPurposes.ScheduledTest } order })
         {
@@ -46,7 +47,14 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
             removed.Add($"the temporary server of a {order.Purpose}");
         }
 
-        return [.. removed, .. node.Backups.Restore.RemoveReplaced()];
+        removed.AddRange(node.Backups.Restore.RemoveReplaced());
+        recovery.ReportReplacedData();
+        if (RestoreHold.FromJson(hold?.Value)?.Node == node.Self.Name)
+        {
+            await RestoreHold.ReleaseAsync(node.Store, hold!, cancellationToken);
+        }
+
+        return removed;
     }
 
     private async Task<RestoreRecord> PrepareAsync(IRestoredCopy copy, string id, CancellationToken cancellationToken)

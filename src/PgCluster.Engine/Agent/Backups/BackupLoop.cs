@@ -37,6 +37,12 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
     {
         try
         {
+            // The disk remembers an unfinished restore that etcd has lost, or that version 0.2.0 began.
+            if (node.BackupState.HasReplacedData != false || node.Restore is not null)
+            {
+                recovery.ReportReplacedData();
+            }
+
             if (node is { WaitsFor: null, Jobs.Current: null, Cluster: { } cluster, Status: { State: NodeState.Running } server }
                 && !server.Restoring && !cluster.IsForeign(server.SystemIdentifier) && node.Restore?.Replaces(server) != true)
             {

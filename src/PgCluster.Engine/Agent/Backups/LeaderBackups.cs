@@ -9,13 +9,16 @@ internal sealed partial class LeaderBackups(NodeContext node)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
 
+    private readonly BackupExpiry _expiry = new(node);
     private (BackupSurvey? Survey, string? Term, long At) _last;
 
     public async Task RunAsync(PostgresStatus server, BackupRecords records, CancellationToken cancellationToken)
     {
         var (term, request) = (node.Lease.Term, records.Request);
         var interval = records.Status is { Error: null, Gaps: null or [] } ? BackupHealth.SurveyInterval : RetryInterval;
-        if (request is null && Due(records.Status) is null && _last.Term == term && node.Time.GetElapsedTime(_last.At) < interval)
+        var hasExpired = await _expiry.RetryAsync(records, cancellationToken);
+        if (!hasExpired && request is null && Due(records.Status) is null
+            && _last.Term == term && node.Time.GetElapsedTime(_last.At) < interval)
         {
             return;
         }
@@ -26,11 +29,17 @@ internal sealed partial class LeaderBackups(NodeContext node)
         if (!isTaken && (request?.Type ?? Due(status)) is { } type)
         {
             await PublishAsync(status, null, leading.Token);
-            var error = status.Error ?? node.BackupState.Problem ?? await BackUpAsync(type, request, leading.Token);
+            var isExtra = _last.Survey is { } survey && ExpiryRule.IsExtra(records, node.Restore, node.Cluster, survey);
+            var error = status.Error ?? node.BackupState.Problem ?? await BackUpAsync(type, request, isExtra, leading.Token);
             if (error is not null && !await StillServesAsync(server, leading.Token))
             {
                 // The request stays, and the next leader takes the backup.
                 return;
+            }
+
+            if (error is null && !isExtra)
+            {
+                await _expiry.RunAsync(leading.Token);
             }
 
             status = error is null
@@ -53,7 +62,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
         try
         {
             var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
-            var isUpgrade = survey.SystemIdentifier is not null && survey.MajorVersion < PostgresVersions.MajorOf(server.ServerVersion);
+            var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server);
             if (isUpgrade || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
             {
                 await node.Backups.Repository.CreateStanzaAsync(isUpgrade, cancellationToken);
@@ -61,7 +70,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
             }
 
             _last.Survey = survey;
-            return BackupHealth.Surveyed(before, survey, server.SystemIdentifier, node.Time.GetUtcNow());
+            return BackupHealth.Surveyed(before, survey, server.SystemIdentifier, node.Time.GetUtcNow(), server.ServerVersion);
         }
         catch (Exception e) when (e is not OperationCanceledException)
         {
@@ -70,7 +79,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
     }
 
     /// <summary>Returns the error; null when the backup succeeded.</summary>
-    private async Task<string?> BackUpAsync(BackupType type, BackupRequest? request, CancellationToken cancellationToken)
+    private async Task<string?> BackUpAsync(BackupType type, BackupRequest? request, bool isExtra, CancellationToken cancellationToken)
     {
         using var wanted = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var watching = WatchAsync(request, wanted);
@@ -78,7 +87,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
         {
             LogStarted(node.Logger, type);
             Report(0);
-            await node.Backups.Repository.BackUpAsync(type, request?.Id, percent => Report(percent), wanted.Token);
+            await node.Backups.Repository.BackUpAsync(type, request?.Id, isExtra, percent => Report(percent), wanted.Token);
             LogFinished(node.Logger, type);
             return null;
         }

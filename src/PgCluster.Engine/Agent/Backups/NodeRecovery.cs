@@ -44,6 +44,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
 
         await EndAsync();
         (_state, _cancel, _hasRemovedLeftovers) = (new(order, "reading the repository"), new(), true);
+        node.UpdateBackupState(state => state with { Recovery = order.Purpose });
         _running = Task.Run(() => RunAsync(order, _cancel.Token), CancellationToken.None);
     }, cancellationToken);
 
@@ -95,6 +96,9 @@ internal sealed partial class NodeRecovery(NodeContext node)
         }
     }, cancellationToken);
 
+    public void ReportReplacedData() =>
+        node.UpdateBackupState(state => state with { HasReplacedData = node.Backups.Restore.HasReplaced() });
+
     /// <summary>A timeline above all that the cluster has had.</summary>
     public int NextTimeline(ClusterState state) =>
         LastLeader.NextTimeline(Math.Max(node.Status?.Timeline ?? 0, state.Restore?.Timeline ?? 0), state.LastLeader);
@@ -109,6 +113,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
     {
         try
         {
+            await HoldExpiryAsync(order, cancellationToken);
             await (order.Purpose switch
             {
                 RecoveryPurposes.Restore => RestoreAsync(order, cancellationToken),
@@ -118,7 +123,8 @@ internal sealed partial class NodeRecovery(NodeContext node)
                 _ => throw new PgClusterException(
                     Reason.NotSupportedHere, $"the agent of {node.Self.Name} is too old for a {order.Purpose}"),
             });
-            node.UpdateBackupState(state => state with { SideServerPort = _copy?.Server.Port });
+            node.UpdateBackupState(
+                state => state with { SideServerPort = _copy?.Server.Port, Recovery = _copy is null ? null : order.Purpose });
             _state = _state! with { Progress = null, Server = _copy?.Server };
         }
 #pragma warning disable CA1031 // Any error must end the recovery, or its caller would wait forever.
@@ -129,13 +135,39 @@ internal sealed partial class NodeRecovery(NodeContext node)
                 ? new(Reason.Cancelled, $"the {order.Purpose} was cancelled")
                 : new(Reason.RestoreFailed, $"the {order.Purpose} on {node.Self.Name} failed: {e.Message}"));
             LogFailed(node.Logger, order.Purpose, error.Message);
+            node.UpdateBackupState(state => state with { Recovery = null });
             _state = _state! with { Progress = null, Error = error.Message, ErrorReason = error.Reason, Remedy = error.Remedy };
         }
     }
 
-    private async Task RestoreAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    private async Task HoldExpiryAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        if (order.Purpose == RecoveryPurposes.Restore)
+        {
+            await RestoreHold.PlaceAsync(node.Store, node.Self.Name, node.Time.GetUtcNow(), cancellationToken);
+        }
+
+        try
+        {
+            await BackupExpiry.WaitForEndAsync(node, Report, cancellationToken);
+        }
+        catch (PgClusterException) when (order.Purpose != RecoveryPurposes.Restore)
+        {
+            // These recoveries do not need etcd. The node's report prevents any further expiry.
+        }
+    }
+
+    private async Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken)
     {
         var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+        return StanzaRule.VersionMismatch(survey, node.Self.Name, node.Status?.ServerVersion) is { } mismatch
+            ? throw new PgClusterException(Reason.PreflightFailed, mismatch) { Remedy = "use a cluster with the same major version" }
+            : survey;
+    }
+
+    private async Task RestoreAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        var survey = await SurveyAsync(cancellationToken);
         if (survey.IsLive && BackupChoice.For(order, survey).Range is { IsCurrent: true, MissingSegment: null })
         {
             try
@@ -143,7 +175,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
                 Report("archiving the current WAL segment");
                 await node.Backups.Repository.ArchiveCurrentWalAsync(cancellationToken);
                 await node.ProbeAsync(cancellationToken);
-                survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+                survey = await SurveyAsync(cancellationToken);
             }
             catch (PgClusterException) when (order is not { Time: null, Lsn: null, RestorePoint: null })
             {
@@ -166,7 +198,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
 
     private async Task TestAsync(RecoveryOrder order, CancellationToken cancellationToken)
     {
-        var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+        var survey = await SurveyAsync(cancellationToken);
         var choice = BackupChoice.For(order, survey);
         var (startedAt, began) = node.History.Now;
         var result =
@@ -201,7 +233,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
     private async Task FindLostWritesAsync(RecoveryOrder order, CancellationToken cancellationToken)
     {
         // The discarded WAL has the segment of the fork, so the archive need not have it yet.
-        var survey = await RepositoryReader.SurveyAsync(node, cancellationToken) with { IsLive = true };
+        var survey = await SurveyAsync(cancellationToken) with { IsLive = true };
         var writes = await node.Backups.Restore.FindLostWritesAsync(
             fork => BackupChoice.For(order with { Lsn = fork }, survey).Backup, Report, cancellationToken);
         _lostWrites = JsonSerializer.SerializeToUtf8Bytes(writes, EngineJson.Default.LostWrites);
@@ -223,7 +255,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
 
     private async Task DisposeCopyAsync()
     {
-        node.UpdateBackupState(state => state with { SideServerPort = null });
+        node.UpdateBackupState(state => state with { SideServerPort = null, Recovery = null });
         if (Interlocked.Exchange(ref _copy, null) is { } copy)
         {
             await copy.DisposeAsync();

@@ -98,8 +98,9 @@ internal sealed class SafetyMonitor(
             var isFirst = records.Status is null or { FirstBackupAt: null, Failure: null, Error: null };
             string[] problems =
             [
-                .. BackupHealth.Check(config.Backup, records, time.GetUtcNow()).Where(c => c.Status == CheckStatus.Failed && !isFirst)
-                    .Select(c => c.Evidence),
+                .. BackupHealth.Check(config.Backup, records, time.GetUtcNow())
+                    .Append(BackupHealth.Expiry(records.Hold, [], null, time.GetUtcNow()))
+                    .Where(c => c.Status == CheckStatus.Failed && !isFirst).Select(c => c.Evidence),
                 .. facts.Reports.Where(r => r.Backup?.Problem is not null).Select(r => $"{r.Name}: {r.Backup!.Problem}"),
                 .. facts.Primaries.Where(r => r.Postgres.ArchiverFailing).Select(r => $"archive_command fails on {r.Name}"),
                 .. records.Status?.Failure is { } failure ? [$"the last backup failed: {failure.Error}"] : (string[])[],

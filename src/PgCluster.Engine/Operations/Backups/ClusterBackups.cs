@@ -100,13 +100,14 @@ internal sealed class ClusterBackups(ClusterScope cluster)
         }, cancellationToken);
     }
 
-    /// <summary>Removes the side servers and the replaced data directories of all nodes.</summary>
+    /// <summary>Removes the side servers and the replaced data directories of all nodes, and lets backups expire again.</summary>
     /// <returns>What was removed, and the nodes that could not be asked.</returns>
     public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(
         CancellationToken cancellationToken)
     {
         var view = await ObserveAsync(cancellationToken);
         NodeOf(view);
+        var hold = await cluster.Store.GetAsync(StoreKeys.BackupHold, cancellationToken);
         List<string> removed = [];
         foreach (var node in view.Nodes.Where(node => node.Backup is not null))
         {
@@ -114,6 +115,8 @@ internal sealed class ClusterBackups(ClusterScope cluster)
                 (await cluster.Peers.Backups(node.Name).CompleteRestoreAsync(cancellationToken)).Select(one => $"{node.Name}: {one}"));
         }
 
+        // The restoring node releases the hold itself, unless it is down or no longer a member.
+        await (hold is null ? Task.CompletedTask : RestoreHold.ReleaseAsync(cluster.Store, hold, cancellationToken));
         return (removed, [.. view.Nodes.Where(node => !node.Answers).Select(node => node.Name)]);
     }
 

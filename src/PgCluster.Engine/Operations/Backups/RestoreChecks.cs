@@ -15,11 +15,8 @@ internal static class RestoreChecks
         yield return other is not null
             ? new("RestoreNode", CheckStatus.Failed, $"{node.Name} has an unfinished {other.Purpose} with another target",
                 "wait for it, or run Complete-PgClusterRestore to cancel it and remove its server", Reason.LockHeld)
-            : PostgresVersions.MajorOf(node.Postgres?.ServerVersion) is { } major && major != survey.MajorVersion
-                ? new("RestoreNode", CheckStatus.Failed,
-                    string.Create(CultureInfo.InvariantCulture,
-                        $"the backup is of PostgreSQL {survey.MajorVersion}, but {node.Name} has version {major}"),
-                    "restore into a cluster with the same major version")
+            : StanzaRule.VersionMismatch(survey, node.Name, node.Postgres?.ServerVersion) is { } mismatch
+                ? new("RestoreNode", CheckStatus.Failed, mismatch, "restore into a cluster with the same major version")
             : new("RestoreNode", CheckStatus.Passed, $"{node.Name} restores the backup next to its data directory");
 
         foreach (var range in survey.Ranges.Where(
@@ -31,6 +28,14 @@ internal static class RestoreChecks
                 "specify that timeline to restore its data instead");
         }
     }
+
+    /// <summary>An agent of version 0.2.0 expires backups after each backup that it takes as the leader.</summary>
+    public static PreflightCheck OfExpiry(ClusterView view) =>
+        view.Nodes.Where(node => node.Backup is { HasReplacedData: null }).Select(node => node.Name).ToList() is { Count: > 0 } old
+            ? new("RestoreExpiry", CheckStatus.Warning,
+                $"the agents of {string.Join(", ", old)} may be too old to suspend expiry, so the next backup may remove the restored one",
+                "upgrade the agents, or raise backup.keep_full first")
+            : new("RestoreExpiry", CheckStatus.Passed, "no backup expires from the start of the recovery until Complete-PgClusterRestore");
 
     /// <summary>A restore discards acknowledged commits. Null when a certificate with these names may accept that.</summary>
     public static PreflightCheck? OfCaller(ClusterConfig config, IReadOnlyList<string>? names) =>

@@ -51,6 +51,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             .. request.SideServer ? [] : RestoreChecks.OfReplacement(view, node, survey).Prepend(CommonChecks.Quorum(view)),
             .. !request.SideServer && RestoreChecks.OfCaller(Config, Certificate) is { } refusal ? [refusal] : (PreflightCheck[])[],
             .. RestoreChecks.OfRecovery(node, order, survey, continues ? null : running?.Order),
+            RestoreChecks.OfExpiry(view),
         ]) with { Node = node.Name, To = request.SideServer ? null : node.Name };
         var server = continues ? running!.Server : null;
         _details = new()
@@ -83,7 +84,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         Step("recover",
             continues
                 ? $"continue with the side server on {node}"
-                : $"restore backup {Details.Label} into a side server, up to {Details.Target}",
+                : $"suspend the expiry of backups, and restore backup {Details.Label} into a side server, up to {Details.Target}",
             [node], UnlimitedTimeout, async ct =>
             {
                 await (continues ? Task.CompletedTask : Peers.Backups(node).StartRecoveryAsync(order, ct));

@@ -26,6 +26,9 @@ internal static class BackupCheckup
             [
                 .. ReferenceEquals(status, records.Status) ? checks.Select(check => AsOf(check, status)) : checks,
                 .. OfArchiver(view, status), .. OfNodes(view),
+                BackupHealth.Expiry(
+                    records.Hold, [.. view.Nodes.Select(node => new RepositoryUser(node.Name, node.Backup, node.Node.Job))],
+                    view.Primary?.Backup?.ExpiryError, cluster.Time.GetUtcNow()),
             ];
         }
         catch (PgClusterException e)
@@ -47,7 +50,7 @@ internal static class BackupCheckup
         try
         {
             var survey = await cluster.Peers.Backups(primary.Name).SurveyAsync(limit.Token);
-            return BackupHealth.Surveyed(stored, survey, server.SystemIdentifier, cluster.Time.GetUtcNow());
+            return BackupHealth.Surveyed(stored, survey, server.SystemIdentifier, cluster.Time.GetUtcNow(), server.ServerVersion);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {

@@ -9,14 +9,19 @@ internal static class BackupHealth
     /// <summary>How often the leader surveys the repository.</summary>
     public static readonly TimeSpan SurveyInterval = TimeSpan.FromMinutes(5);
 
+    /// <summary>A restore that is unfinished for this long was probably forgotten, and the repository grows without limit.</summary>
+    private static readonly TimeSpan HoldLimit = TimeSpan.FromDays(7);
+
     /// <summary>The status after a survey. The outcome of the last backup is kept.</summary>
-    public static BackupStatus Surveyed(BackupStatus? before, BackupSurvey survey, string? systemIdentifier, DateTimeOffset now)
+    public static BackupStatus Surveyed(
+        BackupStatus? before, BackupSurvey survey, string? systemIdentifier, DateTimeOffset now, string? serverVersion = null)
     {
         var restorable = survey.Ranges.Where(range => range.IsCurrent).SelectMany(range => range.Backups).ToHashSet();
         var error = survey.SystemIdentifier is null
             ? before?.FirstBackupAt is null ? null : "the stanza is missing from the repository, although the cluster had backups"
             : systemIdentifier is not null && survey.SystemIdentifier != systemIdentifier
                 ? $"the stanza belongs to the system identifier {survey.SystemIdentifier}, but the cluster has {systemIdentifier}"
+                    + (StanzaRule.VersionMismatch(survey, "the cluster", serverVersion) is { } mismatch ? $"; {mismatch}" : "")
                 : null;
         var newest = error is null ? survey.Backups.LastOrDefault(backup => restorable.Contains(backup.Label)) : null;
         return new(now)
@@ -32,7 +37,7 @@ internal static class BackupHealth
     public static IEnumerable<PreflightCheck> Check(BackupConfig config, BackupRecords records, DateTimeOffset now)
     {
         const string Repair = "check the [backup] section and the access to the repository; "
-            + "for the stanza of another cluster, run Restore-PgCluster or set backup.stanza";
+            + "for the stanza of another cluster, run Restore-PgCluster on a cluster of its major version, or set backup.stanza";
         if (records.Status is not { } status || now - status.SurveyedAt > SurveyInterval * 3)
         {
             yield return new("BackupRepository", CheckStatus.Failed, "the leader has not read the backup repository recently", Repair);
@@ -49,7 +54,8 @@ internal static class BackupHealth
         foreach (var gap in status.Gaps ?? [])
         {
             yield return new("BackupWal", CheckStatus.Failed, gap,
-                "put the missing file back, or remove the foreign one; otherwise take full backups until the affected backup expires");
+                "put the missing file back, or move the foreign one away; otherwise verify that a backup follows the gap, "
+                    + "and keep the earlier backups, which still restore the time before it");
         }
 
         yield return Age(config, status, now);
@@ -57,6 +63,22 @@ internal static class BackupHealth
         {
             yield return Proof(config, status, records.Test, now);
         }
+    }
+
+    public static PreflightCheck Expiry(RestoreHold? restore, IReadOnlyList<RepositoryUser> nodes, string? error, DateTimeOffset now)
+    {
+        const string Name = "BackupExpiry";
+        var hold = ExpiryRule.FindHold(restore, nodes);
+        var evidence = hold is null ? "no recovery prevents the expiry of backups" : $"no backup expires, because {hold.Cause}";
+        return hold?.Kind switch
+        {
+            ExpiryHoldKind.Restore => new(Name, now - restore?.Since > HoldLimit ? CheckStatus.Failed : CheckStatus.Warning, evidence,
+                "verify that you have the data that you need, and then run Complete-PgClusterRestore"),
+            ExpiryHoldKind.Unknown => new(Name, CheckStatus.Warning, evidence, "start or upgrade that agent, or remove the node"),
+            _ when error is not null =>
+                new(Name, CheckStatus.Warning, $"could not remove the expired backups: {error}", "check the access to the repository"),
+            _ => new(Name, CheckStatus.Passed, evidence),
+        };
     }
 
     private static PreflightCheck Age(BackupConfig config, BackupStatus status, DateTimeOffset now)
@@ -93,7 +115,7 @@ internal static class BackupHealth
             : "";
         return test.Error is { } error
             ? new(Name, CheckStatus.Failed, $"{evidence} failed{range}: {error}",
-                "correct the cause, take a full backup, and run Test-PgBackup")
+                "correct the cause, raise backup.keep_full to keep the older backups, take a full backup, and run Test-PgBackup")
             : isOverdue ? new(Name, CheckStatus.Failed, $"{evidence} is older than twice backup.test_interval", "run Test-PgBackup")
             : new(Name, CheckStatus.Passed, $"{evidence} passed");
     }

@@ -9,6 +9,9 @@ internal sealed record BackupCatalog(string? SystemIdentifier)
     /// <summary>Oldest first.</summary>
     public IReadOnlyList<ClusterBackup> Backups { get; init; } = [];
 
+    /// <summary>The labels of the backups that do not count toward backup.keep_full.</summary>
+    public IReadOnlyList<string> ExtraBackups { get; init; } = [];
+
     /// <summary>wal_segment_size.</summary>
     public ulong SegmentBytes { get; init; } = 16 << 20;
 

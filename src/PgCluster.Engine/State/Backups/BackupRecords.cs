@@ -34,13 +34,18 @@ internal sealed record BackupRequest(string Id, BackupType Type)
 /// <summary>The keys under <see cref="StoreKeys.Backup"/>, read at one revision.</summary>
 internal sealed record BackupRecords(BackupStatus? Status, BackupRequest? Request, BackupTestResult? Test)
 {
+    public RestoreHold? Hold { get; init; }
+
     public static async Task<BackupRecords> ReadAsync(IClusterStore store, CancellationToken cancellationToken)
     {
         var entries = (await store.ListAsync(StoreKeys.Backup, cancellationToken)).Entries;
         return new(
             EngineJson.Read(ValueOf(StoreKeys.BackupStatus), EngineJson.Default.BackupStatus),
             EngineJson.Read(ValueOf(StoreKeys.BackupRequest), EngineJson.Default.BackupRequest),
-            EngineJson.Read(ValueOf(StoreKeys.BackupTest), EngineJson.Default.BackupTestResult));
+            EngineJson.Read(ValueOf(StoreKeys.BackupTest), EngineJson.Default.BackupTestResult))
+        {
+            Hold = RestoreHold.FromJson(ValueOf(StoreKeys.BackupHold)),
+        };
 
         string? ValueOf(string key) => entries.FirstOrDefault(entry => entry.Key == key)?.Value;
     }
@@ -57,4 +62,13 @@ internal sealed record NodeBackupState
 
     /// <summary>The port of a temporary server that waits for an operator; null when there is none.</summary>
     public int? SideServerPort { get; init; }
+
+    /// <summary>The purpose of the recovery that runs, or whose server waits; null when there is none.</summary>
+    public string? Recovery { get; init; }
+
+    /// <summary>True while the node keeps a data directory that a restore has replaced. Null when unknown, and from 0.2.0.</summary>
+    public bool? HasReplacedData { get; init; }
+
+    /// <summary>Why this node's last removal of expired backups failed; null when it succeeded.</summary>
+    public string? ExpiryError { get; init; }
 }

@@ -1,0 +1,106 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// The only step that removes backups and WAL. The leader writes <see cref="StoreKeys.BackupExpiry"/> and then asks the agents. A
+/// recovery appears in its agent's report and then reads that key. So at least one of the two sees the other.
+/// </summary>
+internal sealed partial class BackupExpiry(NodeContext node)
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LeaseTtl = TimeSpan.FromSeconds(30);
+
+    private (string? Term, long At, TimeSpan Delay)? _retry;
+    private string? _logged;
+
+    /// <summary>The wait is limited by the timeouts of pgBackRest's commands, and by the lease if the leader dies.</summary>
+    public static async Task WaitForEndAsync(NodeContext node, Action<string> progress, CancellationToken cancellationToken)
+    {
+        while (await node.Store.GetAsync(StoreKeys.BackupExpiry, cancellationToken) is { } running)
+        {
+            progress($"waiting until {running.Value} has removed the expired backups");
+            await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken);
+        }
+    }
+
+    /// <summary>Repeats an expiry that was held or has failed. Returns true when the repository may have changed.</summary>
+    public async Task<bool> RetryAsync(BackupRecords records, CancellationToken cancellationToken)
+    {
+        _retry = records.Hold is null && _retry?.Term == node.Lease.Term ? _retry : null;
+        return _retry is { } retry && node.Time.GetElapsedTime(retry.At) > retry.Delay && await RunAsync(cancellationToken);
+    }
+
+    /// <summary>Returns true when the repository may have changed.</summary>
+    public async Task<bool> RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using var lease = await node.Store.GrantLeaseAsync(LeaseTtl, cancellationToken);
+            using var announced = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Lost, node.Lease.Token);
+            await node.Store.PutAsync(StoreKeys.BackupExpiry, node.Self.Name, lease, announced.Token);
+            if (await FindHoldAsync(announced.Token) is { } hold)
+            {
+                // An operator also completes a restore to try another target, so the expiry then waits for the next backup.
+                _retry = hold.Kind == ExpiryHoldKind.Restore ? null : (node.Lease.Term, node.Time.GetTimestamp(), RetryInterval);
+                if (Interlocked.Exchange(ref _logged, hold.Cause) != hold.Cause)
+                {
+                    LogHeld(node.Logger, hold.Cause);
+                }
+
+                return false;
+            }
+
+            var catalog = await node.Backups.Repository.ReadAsync(announced.Token);
+            if (ExpiryRule.FullBackupsToKeep(node.Config.Backup, catalog, node.Cluster, node.Restore) is { } count)
+            {
+                await node.Backups.Repository.ExpireAsync(count, announced.Token);
+            }
+
+            (_retry, _logged) = (null, null);
+            node.UpdateBackupState(state => state with { ExpiryError = null });
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            _retry = (node.Lease.Term, node.Time.GetTimestamp(), BackupHealth.SurveyInterval);
+            node.UpdateBackupState(state => state with { ExpiryError = e.Message });
+            LogFailed(node.Logger, e.Message);
+        }
+
+        return true;
+    }
+
+    private async Task<ExpiryHold?> FindHoldAsync(CancellationToken cancellationToken)
+    {
+        var nodes = await Task.WhenAll(node.Config.Nodes.Select(member => AskAsync(member.Name, cancellationToken)));
+        return ExpiryRule.FindHold((await BackupRecords.ReadAsync(node.Store, cancellationToken)).Hold, nodes);
+    }
+
+    /// <summary>A report in etcd may be older than the start of a recovery.</summary>
+    private async Task<RepositoryUser> AskAsync(string name, CancellationToken cancellationToken)
+    {
+        if (name == node.Self.Name)
+        {
+            return new(name, node.BackupState, node.Jobs.Current?.Info);
+        }
+
+        using var limit = new TimeLimit(node.Config.Failover.HealthCheckTimeout, node.Time, cancellationToken);
+        try
+        {
+            var report = await node.Peers.Node(name).GetStatusAsync(limit.Token);
+            return new(name, report.Backup, report.Job);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return new(name, null, null);
+        }
+    }
+
+    [LoggerMessage(2505, LogLevel.Information, "No backup expires, because {Cause}")]
+    private static partial void LogHeld(ILogger logger, string cause);
+
+    [LoggerMessage(2506, LogLevel.Warning, "Could not remove the expired backups: {Error}")]
+    private static partial void LogFailed(ILogger logger, string error);
+}

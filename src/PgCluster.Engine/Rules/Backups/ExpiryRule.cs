@@ -1,0 +1,70 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>Decides whether backups may expire, and how many are kept.</summary>
+internal static class ExpiryRule
+{
+    /// <summary>Why nothing may be removed from the repository now; null when nothing prevents it.</summary>
+    /// <param name="nodes">Every member of the cluster.</param>
+    public static ExpiryHold? FindHold(RestoreHold? restore, IEnumerable<RepositoryUser> nodes) => restore is not null
+        ? new(ExpiryHoldKind.Restore, $"the restore on {restore.Node} of {RestorableRanges.Text(restore.Since)} has not been completed")
+        : nodes.Select(HoldOf).OfType<ExpiryHold>().MinBy(hold => hold.Kind);
+
+    /// <summary>
+    /// True when a backup that starts now is kept in addition to backup.keep_full. After a restore or a new system identifier, the
+    /// cluster may have the wrong data, and a backup of it must not displace an earlier one.
+    /// </summary>
+    public static bool IsExtra(BackupRecords records, RestoreRecord? restore, ClusterIdentity? cluster, BackupSurvey survey) =>
+        records.Hold is not null || (restore is not null && records.Request?.Id == restore.Id)
+        || (cluster?.Replaces is not null && survey.Backups.Count == 0);
+
+    /// <summary>The number of the newest full backups to keep; null when nothing may expire.</summary>
+    public static int? FullBackupsToKeep(BackupConfig config, BackupCatalog catalog, ClusterIdentity? cluster, RestoreRecord? restore)
+    {
+        var (counted, extra) = (0, 0);
+        foreach (var backup in catalog.Backups.Where(b => b.Type == BackupType.Full).Reverse().TakeWhile(_ => counted < config.KeepFull))
+        {
+            // Version 0.2.0 marked the backup after a restore only with the id of that restore.
+            var isExtra = catalog.ExtraBackups.Contains(backup.Label) || (restore is not null && backup.RequestId == restore.Id);
+            (counted, extra) = isExtra ? (counted, extra + 1) : (counted + 1, extra);
+        }
+
+        // The retention in an administrator's file cannot be extended, because it may be a time.
+        return !StanzaRule.IsOwn(catalog.SystemIdentifier, cluster) || counted == 0 || (extra > 0 && config.ConfigFile.Length > 0)
+            ? null
+            : config.KeepFull + extra;
+    }
+
+    private static ExpiryHold? HoldOf(RepositoryUser node) => node switch
+    {
+        { Backup.Recovery: RecoveryPurposes.Restore } or { Backup.HasReplacedData: true } or { Job.Kind: JobKinds.Restore } =>
+            new(ExpiryHoldKind.Restore, $"the restore on {node.Name} has not been completed"),
+        { Backup: null or { HasReplacedData: null } } =>
+            new(ExpiryHoldKind.Unknown, $"the agent of {node.Name} does not report whether it runs a recovery"),
+        { Backup.Recovery: { } purpose } => new(ExpiryHoldKind.Recovery, $"{node.Name} runs a {purpose}"),
+
+        // A rewind and a start read archived WAL, and a base backup may come from the repository.
+        { Job: { } job } => new(ExpiryHoldKind.Recovery, $"{node.Name} may read the repository for a {job.Kind}"),
+        _ => null,
+    };
+}
+
+/// <param name="Backup">Null when the node's agent does not respond, or has no repository.</param>
+internal sealed record RepositoryUser(string Name, NodeBackupState? Backup, NodeJob? Job);
+
+internal sealed record ExpiryHold(ExpiryHoldKind Kind, string Cause);
+
+/// <summary>In order of precedence.</summary>
+internal enum ExpiryHoldKind
+{
+    /// <summary>Lasts until an operator completes the restore.</summary>
+    Restore,
+
+    /// <summary>Lasts until every agent reports its state.</summary>
+    Unknown,
+
+    /// <summary>Ends automatically.</summary>
+    Recovery,
+}

@@ -1,0 +1,23 @@
+using System.Globalization;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>Decides whose stanza the repository has. Neither its name nor its version proves that it is this cluster's.</summary>
+internal static class StanzaRule
+{
+    public static bool IsOwn(string? stanzaIdentifier, ClusterIdentity? cluster) =>
+        cluster is not null && cluster.SystemIdentifier == stanzaIdentifier;
+
+    /// <summary>True when an operator has replaced the stanza's database system with this one, which has a later major version.</summary>
+    public static bool MayUpgrade(BackupSurvey stanza, ClusterIdentity? cluster, PostgresStatus server) =>
+        cluster is { Replaces: { } replaced } && replaced == stanza.SystemIdentifier && cluster.SystemIdentifier == server.SystemIdentifier
+        && stanza.MajorVersion < PostgresVersions.MajorOf(server.ServerVersion);
+
+    /// <summary>Why a server cannot restore the stanza's backups; null when its version is the same, or is unknown.</summary>
+    public static string? VersionMismatch(BackupSurvey stanza, string name, string? serverVersion) =>
+        stanza.SystemIdentifier is not null && PostgresVersions.MajorOf(serverVersion) is { } major && major != stanza.MajorVersion
+            ? string.Create(
+                CultureInfo.InvariantCulture, $"the backups are of PostgreSQL {stanza.MajorVersion}, but {name} has version {major}")
+            : null;
+}
