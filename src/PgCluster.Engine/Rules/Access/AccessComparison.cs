@@ -51,13 +51,13 @@ internal static class AccessComparison
     /// <summary>The matching rules change only at the first address of a network, and at the first one after it.</summary>
     private static IEnumerable<string?> AddressesFor(HbaRule rule, HbaMatcher matcher) => rule switch
     {
-        { Type: "local" } => [null],
+        { Type: "local" } => new string?[] { null },
         { Address: "all" } => ["0.0.0.0", "::"],
         _ when IPNetwork.TryParse(rule.Address, out var network) => Bounds(network.BaseAddress, network.PrefixLength),
         _ => matcher.AddressesOf(rule.Address).SelectMany(address => Bounds(IPAddress.Parse(address), null)).DefaultIfEmpty(rule.Address),
     };
 
-    private static string[] Bounds(IPAddress first, int? prefix)
+    private static string?[] Bounds(IPAddress first, int? prefix)
     {
         var next = first.GetAddressBytes();
         for (var bit = (prefix ?? (next.Length * 8)) - 1; bit >= 0; bit--)
