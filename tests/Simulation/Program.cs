@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using PgCluster.Tests.Simulation.Contracts;
 using PgCluster.Tests.Simulation.Faults;
+using PgCluster.Tests.Simulation.Known;
 
 namespace PgCluster.Tests.Simulation;
 
@@ -10,8 +11,9 @@ internal static class Program
     private const string Usage = """
         Usage:
           run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
-          trace SEED [SCENARIO]        runs one seed, or a scenario of Regression.cs with it, and prints the trace
-          regressions                  runs the scenarios of Regression.cs with a few seeds each
+          trace SEED [SCENARIO]        runs one seed, or a scripted scenario with it, and prints the trace
+          scenarios SEEDS [NAME...]    runs the scripted scenarios, or the named ones, with seeds 1 to SEEDS
+          known                        verifies that the scenario of each known fault still fails
           contract NAME                runs a contract against the simulated servers
         """;
 
@@ -27,10 +29,12 @@ internal static class Program
                 return Run(first, count, failures);
             case ("trace", [>= 0 and var seed]):
                 return PrintTrace(seed) ? 0 : 1;
-            case ("trace", [>= 0 and var seed, _]) when Regression.All.FirstOrDefault(r => r.Fault.Name == args[2]) is { } regression:
+            case ("trace", [>= 0 and var seed, _]) when Find(args[2]) is { } regression:
                 return PrintTrace(seed, regression) ? 0 : 1;
-            case ("regressions", []):
-                return RunRegressions();
+            case ("scenarios", [> 0 and var seeds, ..]) when args[2..].All(name => Find(name) is not null):
+                return RunScenarios((int)seeds, args.Length > 2 ? [.. args[2..].Select(name => Find(name)!)] : Regression.All);
+            case ("known", []):
+                return RunKnownFaults();
             case ("contract", [_]):
                 return RunContract(args[1]);
             default:
@@ -39,16 +43,24 @@ internal static class Program
         }
     }
 
+    private static Regression? Find(string name) =>
+        Regression.All.Concat(KnownFaults.All.Select(known => known.Scenario)).FirstOrDefault(r => r.Fault.Name == name);
+
     private static int Run(long first, long count, long mostFailures)
     {
         var (clock, simulated, seed) = (Stopwatch.StartNew(), TimeSpan.Zero, first);
-        var (failures, commits, needOperator) = (0, 0L, 0);
+        var (failures, known, commits, needOperator) = (0, 0, 0L, 0);
         for (; seed < first + count && failures < mostFailures; seed++)
         {
             var result = RunResult.Of(seed, traces: false);
             (simulated, commits) = (simulated + result.Length, commits + result.Scenario.Commits);
             needOperator += result.Scenario.NeedsOperator ? 1 : 0;
-            if (result.Failure is { } failure)
+            if (result.Known is { } fault)
+            {
+                known++;
+                Console.WriteLine($"seed {seed} shows the known fault {fault.Name}");
+            }
+            else if (result.Failure is { } failure)
             {
                 failures++;
                 _ = mostFailures == 1 && PrintTrace(seed);
@@ -58,28 +70,40 @@ internal static class Program
 
         var cpu = Process.GetCurrentProcess().TotalProcessorTime;
         Console.WriteLine(
-            $"{seed - first} seeds, {failures} failed, {needOperator} left to an operator; {commits} commits; "
+            $"{seed - first} seeds, {failures} failed, {known} with a known fault, {needOperator} left to an operator; {commits} commits; "
             + $"{simulated.TotalHours:0.0} simulated hours in {clock.Elapsed.TotalSeconds:0.0} s ({cpu.TotalSeconds:0.0} s of "
             + $"processor time)");
         return failures == 0 ? 0 : 1;
     }
 
-    private static int RunRegressions()
+    /// <summary>No known fault excuses the failure of a scripted scenario.</summary>
+    private static int RunScenarios(int seeds, IReadOnlyList<Regression> scenarios)
     {
         var failures = 0;
-        foreach (var regression in Regression.All)
+        foreach (var scenario in scenarios)
         {
-            if (Enumerable.Range(1, 3).FirstOrDefault(seed => RunResult.Of(seed, traces: false, regression).Failure is not null) is > 0
-                and var failed)
+            for (var seed = 1; seed <= seeds; seed++)
             {
-                failures++;
-                PrintTrace(failed, regression);
-                Console.WriteLine($"{regression.Fault.Name} failed");
+                if (RunResult.Of(seed, traces: false, scenario).Failure is { } failure)
+                {
+                    failures++;
+                    Console.WriteLine($"seed {seed} of {scenario.Fault.Name} failed: {failure.Split('\n')[0]}");
+                    break;
+                }
             }
         }
 
-        Console.WriteLine($"{Regression.All.Count} scenarios, {failures} failed");
+        Console.WriteLine($"{scenarios.Count} scenarios, {failures} failed");
         return failures == 0 ? 0 : 1;
+    }
+
+    private static int RunKnownFaults()
+    {
+        var missing = KnownFaults.All
+            .Where(known => Enumerable.Range(1, 20).All(seed => RunResult.Of(seed, traces: false, known.Scenario).Known != known)).ToList();
+        missing.ForEach(known => Console.WriteLine($"{known.Name} no longer occurs; if it is fixed, move its scenario to Regression.All"));
+        Console.WriteLine($"{KnownFaults.All.Count} known faults, {missing.Count} not reproduced");
+        return missing.Count == 0 ? 0 : 1;
     }
 
     private static int RunContract(string name)
@@ -103,6 +127,11 @@ internal static class Program
         var result = RunResult.Of(seed, traces: true, regression);
         Console.WriteLine(string.Join('\n', result.Trace));
         Console.WriteLine($"seed {seed}, fingerprint {result.Fingerprint:x16}: {result.Failure ?? "passed"}");
-        return result.Failure is null;
+        if (result.Known is { } known)
+        {
+            Console.WriteLine($"the cause is the known fault {known.Name}");
+        }
+
+        return result.Failure is null || (regression is null && result.Known is not null);
     }
 }

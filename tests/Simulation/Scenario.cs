@@ -1,12 +1,13 @@
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Faults;
-using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.Oracles;
 
 namespace PgCluster.Tests.Simulation;
 
 /// <summary>
 /// One run: a cluster boots, suffers faults, and must recover. A storm has faults that overlap. A drill has one fault at a time, and
-/// holds the cluster to the downtime that the manual states for it.
+/// holds the cluster to the downtime that the manual states for it. In a lasting outage, a minority of the nodes stays faulty.
 /// </summary>
 internal sealed class Scenario
 {
@@ -19,18 +20,15 @@ internal sealed class Scenario
     private bool _isDrill;
 
     /// <param name="regression">A fixed setup and fault instead of random ones; the seed then decides only the timing.</param>
-    public Scenario(World world, Regression? regression)
+    public Scenario(World world, long seed, Regression? regression)
     {
-        (_world, _cluster, _regression) = (world, new(world, regression?.Setup ?? ClusterSetup.Choose(world.Dice)), regression);
+        (_world, _cluster, _regression) = (world, new(world, regression?.Setup ?? ClusterSetup.Choose(seed, world.Dice)), regression);
         (_snapshots, _liveness) = (new(_cluster), new(_cluster));
-        _faults = [.. Catalogue.Where(f => f.Applies(_cluster.Setup))];
-        _cluster.Ledger.PrimaryOpened += OnPrimaryOpened;
-        _cluster.Ledger.CannotKnow = HasNoWitness;
+        _faults = [.. Catalogue.All.Where(f => f.Applies(_cluster.Setup))];
         _cluster.Operator.RunsLocally = regression is null && Dice.Chance(0.25);
     }
 
-    private static IReadOnlyList<Fault> Catalogue { get; } =
-        [.. HostFaults.All, .. NetworkFaults.All, .. ServerFaults.All, .. StorageFaults.All, .. OperatorActions.All, .. FaultSequences.All];
+    public SimulatedCluster Cluster => _cluster;
 
     /// <summary>The names of the faults that have occurred.</summary>
     public List<string> Occurred { get; } = [];
@@ -41,40 +39,60 @@ internal sealed class Scenario
 
     private Dice Dice => _world.Dice;
 
+    /// <summary>True if the manual limits the downtime of this cluster.</summary>
+    private bool HasLimits => _cluster.Setup is { CanSpareNode: true, Overrides.IsEmpty: true };
+
+    private bool UsesStandbyLease =>
+        HasLimits && _cluster.Setup is { IsSynchronous: true, ListOnPrimaryOnly: false, Config.Leader.StandbyLease.Ticks: > 0 };
+
     public async Task RunAsync()
     {
         _world.Trace?.Write("setup", _cluster.Setup.ToString());
         _cluster.Boot();
+        _world.Scheduler.Settled += new SingleWriter(_cluster).Verify;
         await _liveness.VerifyAsync();
 
         // The leader puts a standby on its list when that has streamed for five seconds, and then drops the empty list from its record.
         await _world.Outside.After(Seconds(12));
         _world.Outside.Serve(_snapshots.RunAsync);
-        if (_regression is not null)
+        new Durability(_cluster).Watch();
+        if (_regression is { Fault: var fault })
         {
-            await CauseAsync(_regression.Fault, _cluster.Primary, async () => await _world.Outside.After(Seconds(45)));
+            await (_regression.IsDrill
+                ? DrillAsync(fault, _cluster.Primary!, Seconds(20))
+                : CauseAsync(fault, _cluster.Primary, async () => await _world.Outside.After(Seconds(45))));
             await _liveness.VerifyAsync();
             return;
         }
 
         for (var episodes = Dice.Pick(1, 1, 2); episodes > 0 && !NeedsOperator; episodes--)
         {
-            _isDrill = Dice.Chance(0.25);
-            await (_isDrill ? DrillAsync() : StormAsync());
+            _isDrill = false;
+            await (Dice.Chance(0.3) ? DrillAsync() : HasLimits && Dice.Chance(0.3) ? LastingOutageAsync() : StormAsync());
             await _liveness.VerifyAsync();
         }
     }
 
+    private Fault Draw(Func<Fault, bool> isSuitable) =>
+        Dice.Pick([.. _faults.Where(isSuitable).SelectMany(fault => Enumerable.Repeat(fault, fault.Weight))]);
+
     private async Task StormAsync()
     {
         // A few kinds at a time meet each other more often than all of them would.
-        var kinds = Dice.Shuffle(_faults.Where(f => !f.OnlyAlone)).Take(Dice.Between(2, 6)).ToList();
+        var kinds = Enumerable.Range(0, Dice.Between(2, 6)).Select(_ => Draw(f => !f.OnlyAlone)).ToList();
+        var lagging = _cluster.Nodes.Where(_ => Dice.Chance(0.2)).ToList();
+        foreach (var node in lagging)
+        {
+            node.Server.Lag = Dice.Spread(Ms(50), Seconds(4));
+            node.Server.Say($"lags by {node.Server.Lag.TotalSeconds:0.00} s");
+        }
+
         List<Task> running = [];
         for (var left = Dice.Between(2, 7); left > 0; left--)
         {
             var aim = await NextMomentAsync(isFirst: running.Count == 0);
             var victim = Dice.Chance(0.3) ? null : _cluster.Nodes.FirstOrDefault(n => n.Host == aim) ?? _cluster.Primary;
-            kinds.RemoveAll(f => f.DestroysState && _liveness.HasLostState);
+            kinds.RemoveAll(f => !_faults.Contains(f));
             if (kinds.Count > 0)
             {
                 var length = Dice.Chance(0.3) ? Dice.Spread(Ms(100), Seconds(8)) : Dice.Between(Seconds(8), Seconds(30));
@@ -89,6 +107,26 @@ internal sealed class Scenario
         }
 
         await all;
+        lagging.ForEach(node => node.Server.Lag = TimeSpan.Zero);
+    }
+
+    private async Task LastingOutageAsync()
+    {
+        await SettleAsync();
+
+        // The primary and a standby together may have the only copies of a commit.
+        var spare = _cluster.Config.Nodes.Count(n => n.MayBeSynchronous) == 5 ? 2 : 1;
+        Node[] faulty = Dice.Chance(0.7) ? [_cluster.Primary!] : Dice.Shuffle(_cluster.Nodes.Where(n => n != _cluster.Primary))[..spare];
+        var (end, running) = (new TaskCompletionSource(), new List<Task>());
+        for (var left = Dice.Between(1, 4); left > 0; left--)
+        {
+            await NextMomentAsync(isFirst: running.Count == 0);
+            running.Add(CauseAsync(Draw(f => f.IsLocal), Dice.Pick(faulty), () => end.Task));
+        }
+
+        await new Progress(_cluster, faulty).VerifyAsync();
+        end.SetResult();
+        await Task.WhenAll(running);
     }
 
     /// <summary>Waits for a random time, or until a host begins one of its next steps. Returns that host.</summary>
@@ -110,34 +148,60 @@ internal sealed class Scenario
         }
     }
 
+    /// <summary>Waits until earlier faults have no effect any longer.</summary>
+    private async Task SettleAsync()
+    {
+        if (Occurred.Count > 0)
+        {
+            // While a client that has died still holds the cluster's lock, a primary that is merely cut off is not replaced.
+            await _world.UntilAsync(
+                () => _cluster.Etcd.List($"{_cluster.Config.Etcd.PrimaryKey}/").Count + _cluster.Etcd.List(StoreKeys.Scheduled).Count == 0,
+                Liveness.Bound);
+            await _world.Outside.After(Seconds(10));
+            await _liveness.VerifyAsync();
+            await _world.Outside.After(Seconds(12));
+            _cluster.HasLostState = false;
+            _cluster.Records.OnHealthy();
+        }
+
+        await _world.Outside.After(Dice.Between(Seconds(1), Seconds(3)));
+        if (UsesStandbyLease && !await _world.UntilAsync(HasStandbyLease, Seconds(90)))
+        {
+            _world.Fail("the leader of a healthy cluster has no standby lease");
+        }
+
+        bool HasStandbyLease() => StandbyLeaseRecord.FromJson(_cluster.Etcd.Get(StoreKeys.StandbyLease)?.Value) is { } lease
+            && lease.Term == _cluster.LastLeader!.Term && lease.Grants.Count == _cluster.Nodes.Count - 1;
+    }
+
     private async Task DrillAsync()
     {
-        // While a client that has died still holds the cluster's lock, a primary that is merely cut off is not replaced.
-        await _world.UntilAsync(() => _cluster.Etcd.List($"{_cluster.Config.Etcd.PrimaryKey}/").Count == 0, Liveness.Bound);
-        await _world.Outside.After(Dice.Between(Seconds(10), Seconds(12)));
-        var fault = Dice.Pick(
-            [.. _faults.Where(f => !(f.DestroysState && _liveness.HasLostState)).SelectMany(f => Enumerable.Repeat(f, f.Weight))]);
+        await SettleAsync();
         var victim = Dice.Chance(0.75) ? _cluster.Primary! : Dice.Pick(_cluster.Nodes);
+        await DrillAsync(Draw(_ => true), victim, Dice.Between(Seconds(3), Seconds(40)));
+    }
+
+    private async Task DrillAsync(Fault fault, Node victim, TimeSpan lengthOfFault)
+    {
+        _isDrill = true;
+        var bound = victim == _cluster.Primary && UsesStandbyLease ? fault.OutageWithStandbyLease ?? fault.Outage : fault.Outage;
 
         // With an operator's own FIRST list, PostgreSQL waits for a lost standby until wal_sender_timeout.
-        var bound = victim != _cluster.Primary && _cluster.Setup.ManualList.StartsWith("FIRST", StringComparison.Ordinal)
-            ? fault.Outage + (victim.Server.ReplicationTimeout * 1.5)
-            : fault.Outage;
+        if (victim != _cluster.Primary && _cluster.Setup.ManualList.StartsWith("FIRST", StringComparison.Ordinal))
+        {
+            bound += victim.Server.ReplicationTimeout * 1.5;
+        }
 
         // Commits may need a standby that has not voted, is ahead of the winner and must be rewound.
         bound += _cluster.Config.Synchronous.Standbys > 1 ? Seconds(4) : TimeSpan.Zero;
-
-        // After a restore of etcd, a failsafe leader looks healthy while the other agents still promise not to replace it.
-        bound = _cluster.Config.Leader.Failsafe && _liveness.HasLostState ? null : bound;
-        var lengthOfFault = Dice.Between(Seconds(3), Seconds(40));
         await CauseAsync(fault, victim, async () =>
         {
             var began = _world.Now;
             await _world.Outside.After(Ms(100));
             var since = _world.Now;
-            if (bound is not null && _cluster.Setup.CanSpareNode && !await _world.UntilAsync(() => IsServed(since), bound.Value))
+            if (bound is not null && HasLimits && !await _world.UntilAsync(() => IsServed(since), bound.Value))
             {
-                _world.Fail($"downtime: no commit within {bound.Value.TotalSeconds} s of {fault.Name}, the only fault");
+                _world.Fail($"{Violation.Downtime}: no commit within {bound.Value.TotalSeconds} s of {fault.Name}, the only fault");
             }
 
             await _world.UntilAsync(() => _world.Now > began + lengthOfFault, lengthOfFault);
@@ -150,30 +214,14 @@ internal sealed class Scenario
     private async Task CauseAsync(Fault fault, Node? victim, Func<Task> hold)
     {
         victim ??= Dice.Pick(_cluster.Nodes);
-        _liveness.HasLostState |= fault.DestroysState;
+        _cluster.HasLostState |= fault.DestroysState;
+        _faults.RemoveAll(other => other.DestroysState && fault.DestroysState);
         Occurred.Add(fault.Name);
         _world.Trace?.Write("FAULT", $"{fault.Name} begins ({victim.Name}{(_isDrill ? ", alone" : "")})");
-        await fault.RunAsync(new(_cluster, victim, _snapshots, _isDrill, hold));
+        var scene = new Scene(_cluster, victim, _snapshots, _isDrill, hold);
+        var sparesPrimary = _isDrill && _cluster.Setup.Overrides.IsEmpty
+            && (fault.SparesPrimary(_cluster.Setup) || (fault.IsLocal && victim != _cluster.Primary && _cluster.Nodes.Count > 2));
+        await (sparesPrimary ? scene.SparingPrimaryAsync(() => fault.RunAsync(scene)) : fault.RunAsync(scene));
         _world.Trace?.Write("FAULT", $"{fault.Name} has ended ({victim.Name})");
-    }
-
-    /// <summary>etcd has forgotten a failover, and the server's agent can reach no node that is on the later timeline.</summary>
-    private bool HasNoWitness(Server server) => Occurred.Contains("etcd-restored")
-        && _cluster.Nodes.Where(n => n.Server.Disk.Files?.Wal.Timeline > server.Files.Wal.Timeline).All(n =>
-            n.Agent?.Process.IsRunning != true
-            || !_world.Network.Connects(server.Host, n.Host) || !_world.Network.Connects(n.Host, server.Host));
-
-    /// <summary>A standby that has no list of its own inherits one, unless too few nodes would be left to wait for.</summary>
-    private void OnPrimaryOpened(Server primary)
-    {
-        if (_cluster.Setup.ListOnPrimaryOnly && primary.Postmaster!.Configuration.SynchronousStandbyNames == "")
-        {
-            if (_cluster.Ledger.IsStrict && _cluster.Setup.CanSpareNode && !_cluster.Config.Nodes.Any(n => n.NoFailover))
-            {
-                _world.Fail($"commits of {primary.Name} wait for no standby, although those of the old primary did");
-            }
-
-            _cluster.Ledger.IsStrict = false;
-        }
     }
 }

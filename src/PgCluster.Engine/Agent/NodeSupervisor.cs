@@ -125,7 +125,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     {
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
         var token = linked.Token;
-        var watching = Task.WhenAll(
+        Task[] loops =
+        [
             TrackAsync(StoreKeys.Leader, false, seen => _leaderWatch.OnLeaderKey(seen, token), token),
             TrackAsync(_node.Keys.Primary, false, _leaderWatch.OnPrimaryKey, token),
             TrackAsync(StoreKeys.Cluster, false, _ => _node.Wake(), token),
@@ -136,7 +137,9 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
             _standbyLease.RunAsync(token), _revocation.RunAsync(token), WatchBackendsAsync(token), _settings.RunAsync(token),
             WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token),
-            new BackupLoop(_node, _recovery).RunAsync(token));
+            new BackupLoop(_node, _recovery).RunAsync(token),
+        ];
+        var watching = Task.WhenAll(loops.Select(loop => LogFailureAsync(loop, token)));
         await (_rounds = RunRoundsAsync(token));
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -183,6 +186,19 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     private protected override Task ReconcileAsync(CancellationToken cancellationToken) => _round.RunAsync(cancellationToken);
+
+    /// <summary>The loops are awaited only at shutdown, so one that fails earlier would otherwise end unnoticed.</summary>
+    private async Task LogFailureAsync(Task loop, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await loop;
+        }
+        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+        {
+            _node.LogUnexpectedError(new InvalidOperationException("a background loop has ended; reload the agent to restart it", e));
+        }
+    }
 
     private async Task WatchProcessAsync(CancellationToken cancellationToken)
     {

@@ -1,8 +1,10 @@
+using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Agent;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Native;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Ports;
+using PgCluster.Engine.Pooling;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
@@ -13,45 +15,159 @@ namespace PgCluster.Tests.Simulation.Cluster;
 /// <summary>One process of the real agent, composed as <c>pgcluster supervise</c> composes it, on simulated ports.</summary>
 internal sealed class Agent
 {
-    private NodeSupervisor? _supervisor;
+    private static readonly TimeSpan HandoffTimeout = Seconds(30);
 
-    public Agent(Node node, SimulatedCluster cluster, SimulatedGuard guard)
+    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _replaced = new();
+    private readonly Func<Task>[] _loops;
+    private readonly DrainOnStop _drain;
+    private Task _running = Task.CompletedTask;
+    private (NodeMemory Node, KeptPause? Pause)? _transferred;
+
+    public Agent(Node node, SimulatedCluster cluster)
     {
-        Process = node.Host.Spawn("agent");
-        Process.Serve(() => RunAsync(node, cluster, guard));
+        (Process, Config) = (node.Host.Spawn("agent"), node.Config);
+        var time = Process.Clock;
+        var store = new SimulatedStore(Process, cluster.Etcd, Config.Etcd.Timeout);
+        cluster.Etcd.Restored += () => HasSeenForgottenRevision = store.HighestRevision > cluster.Etcd.Revision - cluster.Etcd.RevisionBump;
+        var server = new SimulatedServer(Process, node.Server, Config.Postgres.ConnectTimeout);
+        var peers = new SimulatedPeers(Process, cluster);
+        var consensus = new HealthWatch(Config, store, time, new ProcessLogger<HealthWatch>(Process));
+        var health = new HealthMonitor(node.Name, Config, store, peers, time, new ProcessLogger<HealthMonitor>(Process));
+        var scope = new ClusterScope(store, peers, Config, time, NativeManager.Instance);
+        Supervisor = new(
+            Config.Node(node.Name), new ClusterMembership(Config, Members.From([])), server, server, store, peers, consensus, node.Guard,
+            time, new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name,
+            backups: Config.Backup.IsEnabled ? server.BackupsIn(cluster.Repository) : null);
+        Operations = new(scope);
+        Keeper = node.Pooler is { } site ? new(Process, Config, site.Settings, site.ConsoleFor(Process)) : null;
+        _drain = new(node.Name, scope, new ProcessLogger<DrainOnStop>(Process));
+        var schedule = new ScheduleLoop(scope, node.Name, Operations, new ProcessLogger<ScheduleLoop>(Process));
+        _loops =
+        [
+            () => Supervisor.RunAsync(_stop.Token), () => health.RunAsync(_stop.Token, _replaced.Token),
+            () => consensus.RunAsync(_stop.Token), () => schedule.RunAsync(_stop.Token),
+        ];
     }
 
     public SimulatedProcess Process { get; }
 
+    public ClusterConfig Config { get; }
+
     public bool Listens { get; private set; }
 
-    public INodeAgent Commands => _supervisor!.Commands;
+    /// <summary>True if it had seen a later revision than the snapshot from which etcd was restored.</summary>
+    public bool HasSeenForgottenRevision { get; private set; }
 
-    public ILeaseGrantor Grantor => _supervisor!.Grantor;
+    public NodeSupervisor Supervisor { get; }
 
-    public OperationHost? Operations { get; private set; }
+    public OperationHost Operations { get; }
 
-    public SimulatedKeeper? Keeper { get; private set; }
+    public SimulatedKeeper? Keeper { get; }
 
-    private async Task RunAsync(Node node, SimulatedCluster cluster, SimulatedGuard guard)
+    public async Task PrepareAsync()
     {
-        var (config, time) = (cluster.Config, Process.Clock);
         await Process.After(Process.World.Dice.Between(Ms(20), Ms(200)));
-        var store = new SimulatedStore(Process, cluster.Etcd, config.Etcd.Timeout);
-        var server = new SimulatedServer(Process, node.Server, config.Postgres.ConnectTimeout);
-        var peers = new SimulatedPeers(Process, cluster);
-        var consensus = new HealthWatch(config, store, time, new ProcessLogger<HealthWatch>(Process));
-        var health = new HealthMonitor(node.Name, config, store, peers, time, new ProcessLogger<HealthMonitor>(Process));
-        _supervisor = new(
-            config.Node(node.Name), new ClusterMembership(config, Members.From([])), server, server, store, peers, consensus, guard, time,
-            new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);
-        Operations = new(new(store, peers, config, time, NativeManager.Instance));
-        Keeper = node.Pooler is { } site ? new(Process, config, site.Settings, site.ConsoleFor(Process)) : null;
-        await _supervisor.LookAsync(default);
-        _supervisor.ContinueFrom(null);
+        await Supervisor.LookAsync(default);
+    }
+
+    /// <param name="predecessor">The agent whose <see cref="TryHandOffAsync"/> has succeeded; null for none.</param>
+    public void Start(Agent? predecessor)
+    {
+        Supervisor.ContinueFrom(predecessor?._transferred?.Node);
+        if (predecessor?._transferred?.Pause is { } pause)
+        {
+            Keeper!.Leases.RestoreFrom(pause);
+        }
+
         Listens = true;
-        Process.Serve(() => health.RunAsync(default));
-        Process.Serve(() => consensus.RunAsync(default));
-        await Task.WhenAll(_supervisor.RunAsync(default), Keeper?.Leases.RecoverAsync(default) ?? Task.CompletedTask);
+        _running = Task.WhenAll(
+            [.. _loops.Select(RunLoopAsync), _drain.EndAsync(_stop.Token), Keeper?.Leases.RecoverAsync(_stop.Token) ?? Task.CompletedTask]);
+    }
+
+    /// <summary>Stops for a successor. Returns false, and continues to run, if the agent does not become idle in time.</summary>
+    public async Task<bool> TryHandOffAsync()
+    {
+        using var limit = new CancellationTokenSource(HandoffTimeout, Process.Clock);
+        try
+        {
+            await Operations.UntilIdleAsync().WaitAsync(limit.Token);
+            await Supervisor.WaitUntilIdleAsync(limit.Token);
+            while (Process.OpenCalls > 0)
+            {
+                await Task.Delay(Ms(20), Process.Clock, limit.Token);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+
+        await _replaced.CancelAsync();
+        await StopAsync();
+        Supervisor.ExpectSuccessor();
+        _transferred = (Supervisor.Memory, Keeper is null ? null : await Keeper.Leases.GiveAwayAsync(default));
+        return true;
+    }
+
+    public async Task ExitWhenReplacedAsync()
+    {
+        await Supervisor.RenewUntilReplacedAsync();
+        await ExitAsync();
+    }
+
+    /// <summary>SIGTERM. When its host shuts down, the agent drains the node and stops PostgreSQL.</summary>
+    public async Task TerminateAsync(bool hostShutsDown)
+    {
+        const string Why = "its host is shutting down";
+        await Operations.CloseAsync();
+        Supervisor.RetireStandbyLease();
+        if (hostShutsDown && Config.Failover.Mode == FailoverMode.Automatic && !Supervisor.IsClusterSuspended)
+        {
+            await _drain.RunAsync(Why, serverStops: true, default);
+        }
+
+        await StopAsync();
+        try
+        {
+            await (hostShutsDown && Supervisor.Shutdown.IsServerManaged ? Supervisor.Shutdown.RunAsync(Why) : Task.CompletedTask);
+        }
+        catch (PgClusterException e)
+        {
+            Process.World.Trace?.Write(Process.Name, e.Message);
+        }
+
+        await ExitAsync();
+    }
+
+    private async Task StopAsync()
+    {
+        Listens = false;
+        while (Process.OpenCalls > 0)
+        {
+            await Process.After(Ms(20));
+        }
+
+        await _stop.CancelAsync();
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Operations.CloseAsync();
+    }
+
+    private async Task ExitAsync()
+    {
+        await Supervisor.DisposeAsync();
+        await (Keeper?.Leases.DisposeAsync() ?? default);
+        Process.World.Trace?.Write(Process.Name, "exits");
+        Process.Kill();
+    }
+
+    private async Task RunLoopAsync(Func<Task> loop)
+    {
+        var running = loop();
+        await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!_stop.IsCancellationRequested && !_replaced.IsCancellationRequested)
+        {
+            Process.World.Fail($"a loop of {Process.Name} has ended: {running.Exception?.InnerException}");
+        }
     }
 }

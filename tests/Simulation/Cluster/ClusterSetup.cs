@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Simulation.Cluster;
@@ -8,6 +9,12 @@ namespace PgCluster.Tests.Simulation.Cluster;
 /// <param name="Drift">How far a clock's rate may be from the true one.</param>
 internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, bool ListOnPrimaryOnly, double Drift)
 {
+    /// <summary>About two seconds of the simulated writes.</summary>
+    public const long SmallDataLoss = 2048;
+
+    /// <summary>The configuration files that differ from <see cref="Config"/>, by node.</summary>
+    public ImmutableDictionary<string, ClusterConfig> Overrides { get; init; } = [];
+
     /// <summary>True when the product promises that an automatic failover loses no commit.</summary>
     public bool IsSynchronous => Config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection || ManualList != "";
 
@@ -24,7 +31,30 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         return new(config with { Synchronous = synchronous, Failover = failover ?? new() }, manualList, false, 0);
     }
 
-    public static ClusterSetup Choose(Dice dice)
+    /// <summary>The settings of a new cluster.</summary>
+    public static ClusterSetup Shipped(int nodes = 3) =>
+        Of(nodes, new() { Mode = SynchronousMode.Availability }).With(LeaderConfig.OfNewCluster);
+
+    /// <summary>Even seeds have the settings of a new cluster.</summary>
+    public static ClusterSetup Choose(long seed, Dice dice)
+    {
+        var setup = seed % 2 == 0 ? Shipped(dice.Pick(2, 3, 3, 3, 3, 3, 3, 3, 4, 5)) : ChooseSettings(dice);
+        setup = (dice.Chance(0.4) ? setup.WithBackups() : setup) with { Drift = dice.Chance(0.5) ? 0.02 : 0 };
+        return seed % 2 != 0 && dice.Chance(0.2) ? setup.With(dice.Pick(setup.Config.Nodes).Name, config => Edit(config, dice)) : setup;
+    }
+
+    /// <summary>Changes one of the options on which the nodes should agree.</summary>
+    public static ClusterConfig Edit(ClusterConfig config, Dice dice) => (dice.Between(1, 6), config.Synchronous.Mode) switch
+    {
+        (1, _) => config with { Leader = config.Leader with { Failsafe = !config.Leader.Failsafe } },
+        (2, _) => config with { Leader = config.Leader with { StandbyLease = Seconds(dice.Pick(0, 1, 3)) } },
+        (3, _) => config with { Failover = config.Failover with { Mode = FailoverMode.Manual } },
+        (4, SynchronousMode.Availability) => config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Protection } },
+        (4, SynchronousMode.Protection) => config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Availability } },
+        _ => config with { Leader = config.Leader with { Ttl = Seconds(dice.Pick(6, 20, 30)) } },
+    };
+
+    private static ClusterSetup ChooseSettings(Dice dice)
     {
         var count = dice.Pick(2, 3, 3, 3, 3, 3, 4, 4, 5);
         var standbys = count > 3 && dice.Chance(0.3) ? 2 : 1;
@@ -51,18 +81,34 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
             Leader = new()
             {
                 Failsafe = dice.Chance(0.4),
-                StandbyLease = dice.Chance(0.6) ? LeaderConfig.OfNewCluster.StandbyLease : TimeSpan.Zero,
+                StandbyLease = dice.Chance(0.6) ? Shipped().Config.Leader.StandbyLease : TimeSpan.Zero,
             },
             Failover = new()
             {
-                Mode = dice.Chance(0.07) ? FailoverMode.Manual : FailoverMode.Automatic,
+                Mode = dice.Chance(0.12) ? FailoverMode.Manual : FailoverMode.Automatic,
                 PrimaryCrash = dice.Chance(0.8) ? CrashPolicy.Automatic : dice.Pick(CrashPolicy.Failover, CrashPolicy.Restart),
+                MaxDataLoss = dice.Chance(0.6) ? SmallDataLoss : null,
             },
         };
-        return new(config, list, list != "" && dice.Chance(0.15), dice.Chance(0.5) ? 0.02 : 0);
+        return new(config, list, list != "" && dice.Chance(0.15), Drift: 0);
     }
 
     public ClusterSetup With(LeaderConfig leader) => this with { Config = Config with { Leader = leader } };
+
+    public ClusterSetup With(string node, Func<ClusterConfig, ClusterConfig> edit) =>
+        this with { Overrides = Overrides.Add(node, edit(Config)) };
+
+    public ClusterSetup WithBackups() => this with
+    {
+        Config = Config with
+        {
+            Backup = new() { Repository = "/backups", FullInterval = default, IncrementalInterval = default, TestInterval = default },
+        },
+    };
+
+    public static string DescribePolicy(ClusterConfig config) =>
+        $"synchronous.mode {config.Synchronous.Mode}, failover.mode {config.Failover.Mode}, leader.ttl {config.Leader.Ttl.TotalSeconds}, "
+        + $"leader.failsafe {config.Leader.Failsafe}, leader.standby_lease {config.Leader.StandbyLease.TotalSeconds}";
 
     /// <summary>Names are written in capitals, which PostgreSQL ignores.</summary>
     public string ListOf(NodeConfig node) => ListOnPrimaryOnly && node != Config.Nodes[0]
@@ -74,14 +120,13 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     public override string ToString() => string.Join(", ", ((string[])
     [
         $"{Config.Nodes.Count} nodes",
-        $"synchronous.mode {Config.Synchronous.Mode}",
+        DescribePolicy(Config),
         Config.Synchronous.Mode == SynchronousMode.Manual
             ? $"list '{ListOf(Config.Nodes[0])}'{(ListOnPrimaryOnly ? " on the primary only" : "")}"
             : $"{Config.Synchronous.Method} {Config.Synchronous.Standbys}",
-        $"failover.mode {Config.Failover.Mode}",
+        $"failover.max_data_loss {Config.Failover.DataLossLimit}",
         $"failover.primary_crash {Config.Failover.PrimaryCrash}",
-        Config.Leader.Failsafe ? "leader.failsafe" : "",
-        Config.Leader.StandbyLease > TimeSpan.Zero ? "leader.standby_lease" : "",
+        .. Overrides.Select(o => $"{o.Key} has ({DescribePolicy(o.Value)})").Order(StringComparer.Ordinal),
         .. Config.Nodes.Where(n => n.NoFailover).Select(n => $"{n.Name} no_failover"),
         .. Config.Nodes.Where(n => n.Cascades).Select(n => $"{n.Name} replicate_from {string.Join(' ', n.ReplicateFrom)}"),
         $"poolers on {string.Join(" and ", Config.Poolers.Select(p => p.Name))}",

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;
 
@@ -6,8 +7,8 @@ namespace PgCluster.Tests.Simulation.Cluster;
 /// <summary>A host of the cluster and what its service manager starts: the guard, the agent, and a pooler on some hosts.</summary>
 internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? pooler)
 {
-    private SimulatedGuard? _guard;
     private Agent? _agent;
+    private Agent? _stopping;
 
     public string Name => server.Name;
 
@@ -19,10 +20,17 @@ internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? 
 
     public Agent? Agent => _agent is { Process.IsAlive: true } ? _agent : null;
 
+    public SimulatedGuard Guard { get; private set; } = null!;
+
+    /// <summary>Every version of its configuration file, the current one last.</summary>
+    public List<ClusterConfig> Configs { get; } = [cluster.Setup.Overrides.GetValueOrDefault(server.Name, cluster.Config)];
+
+    public ClusterConfig Config => Configs[^1];
+
     public void Boot()
     {
         Host.PowerOn();
-        _guard = new(server);
+        Guard = new(server);
         pooler?.Boot();
         StartAgent();
     }
@@ -32,7 +40,51 @@ internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? 
     {
         if (Host.IsOn && Agent is null)
         {
-            _agent = new(this, cluster, _guard!);
+            var agent = _agent = new(this, cluster);
+            _ = agent.Process.TryAsync(async () =>
+            {
+                await agent.PrepareAsync();
+                agent.Start(null);
+            });
+        }
+    }
+
+    /// <summary>Replaces the agent with a new process, as a reload or an upgrade does. Returns false if the handoff fails.</summary>
+    public async Task<bool> ReloadAgentAsync()
+    {
+        if (Agent is not { Listens: true } old || _stopping == old)
+        {
+            return false;
+        }
+
+        var (next, hasStopped) = (new Agent(this, cluster), false);
+        _stopping = old;
+        if (!await next.Process.TryAsync(next.PrepareAsync)
+            || !await old.Process.TryAsync(async () => hasStopped = await old.TryHandOffAsync()) || !hasStopped)
+        {
+            next.Process.Kill();
+            _stopping = _stopping == old ? null : _stopping;
+            return false;
+        }
+
+        // The service manager ends all processes of a unit whose main process has exited.
+        next.Process.Exited.UnsafeRegister(_ => old.Process.Kill(), null);
+        _agent = next;
+        next.Process.Post(() => next.Start(old));
+        Host.World.Trace?.Write(Name, "the agent was handed off");
+        Host.World.Reached(Host);
+        _ = old.Process.TryAsync(old.ExitWhenReplacedAsync);
+        return true;
+    }
+
+    /// <summary>Sends SIGTERM to the agent, and SIGKILL after the service manager's timeout.</summary>
+    public async Task StopAgentAsync(bool hostShutsDown)
+    {
+        if (Agent is { Listens: true } agent && _stopping != agent)
+        {
+            _stopping = agent;
+            Host.World.Outside.Post(Seconds(90), agent.Process.Kill);
+            await agent.Process.TryAsync(() => agent.TerminateAsync(hostShutsDown));
         }
     }
 }

@@ -12,6 +12,9 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
 
     public Host Host => host;
 
+    /// <summary>The forced failovers that were planned, by id.</summary>
+    public Dictionary<string, FailoverRequest> Forced { get; } = [];
+
     public Task<bool?> SuspendAsync() => RunAsync(async (scope, _) =>
         await Suspension.BeginAsync(scope.Store, scope.Config, "dba", "work", Seconds(600), false, scope.Time, default) is not null);
 
@@ -29,15 +32,45 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     public Task<OperationOutcome?> RestartAsync() =>
         RunPlannedAsync(scope => new RestartOperation(scope, new()), order => order with { Restart = new() });
 
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> SuspendAsync(NodeSuspensionRequest request)
+    {
+        request = request with { Actor = "dba", Why = "work", Length = request.HandsOver ? null : Seconds(600) };
+        return RunPlannedAsync(scope => new NodeSuspensionOperation(scope, request), order => order with { Suspension = request });
+    }
+
+    public Task<bool?> ResumeAsync(string node) => RunAsync(async (scope, _) =>
+        await NodeSuspensions.ResumeAsync(scope.Store, scope.Config, node, "dba", scope.Time, default) is not null);
+
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> SetAsync(string name, string value)
+    {
+        var request = new SettingsRequest { Values = new Dictionary<string, string?> { [name] = value } };
+        return RunPlannedAsync(scope => new SettingsOperation(scope, request), order => order with { Settings = request });
+    }
+
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> RestoreAsync(Lsn target) =>
+        RunPlannedAsync(scope => new RestoreOperation(scope, new() { To = $"{target}", Actor = "dba" }, TimeZoneInfo.Utc), null);
+
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> ReinitializeAsync(string node) =>
+        RunPlannedAsync(scope => new RepairOperation(scope, new() { Node = node, Method = RepairMethod.Clone }), null);
+
     /// <summary>Null when the plan was refused, the client was killed, or it does not know the result.</summary>
     private Task<OperationOutcome?> RunPlannedAsync(
-        Func<ClusterScope, ClusterOperation> create, Func<OperationOrder, OperationOrder> withRequest) =>
+        Func<ClusterScope, ClusterOperation> create, Func<OperationOrder, OperationOrder>? withRequest) =>
         RunAsync<OperationOutcome>(async (scope, client) =>
         {
             var operation = create(scope);
             var plan = await operation.PlanAsync(default);
             host.World.Trace?.Write(client.Name, $"{plan.Kind}{(plan.Forced ? ", forced" : "")}: from {plan.From} to {plan.To}");
-            IOperation runner = RunsLocally ? operation : DelegatedOperation.Of(operation, withRequest);
+            if (plan.Forced && withRequest?.Invoke(new(plan, scope.Config.Failover)).Failover is { } request)
+            {
+                Forced[plan.Id] = request;
+            }
+
+            IOperation runner = RunsLocally || withRequest is null ? operation : DelegatedOperation.Of(operation, withRequest);
             var report = await runner.RunAsync(null, default);
             host.World.Trace?.Write(
                 client.Name,

@@ -2,6 +2,7 @@ using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
+using PgCluster.Tests.Simulation.Oracles;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;
 
@@ -16,7 +17,8 @@ internal sealed class SimulatedCluster
     public SimulatedCluster(World world, ClusterSetup setup)
     {
         (World, Setup, Etcd, Operator) = (world, setup, new(world), new(this, world.AddHost("admin")));
-        Ledger = new(world, _servers.Values, setup.IsSynchronous);
+        Records = new(Etcd, world);
+        Ledger = new(this);
         var (wal, retry, timeout) = (WalRecord.First(), world.Dice.Pick(Ms(200), Seconds(5)), world.Dice.Pick(Seconds(10), Seconds(60)));
         foreach (var node in Config.Nodes)
         {
@@ -32,6 +34,8 @@ internal sealed class SimulatedCluster
 
         Nodes = [.. _nodes.Values];
         Poolers = [.. Nodes.Select(n => n.Pooler).OfType<PoolerSite>()];
+        Repository = new(wal);
+        Ledger.PrimaryOpened += primary => Repository.Archive(primary.Files.Wal);
         Etcd.Changed += OnStoreChanged;
         world.Milestone += _ => WriteDirectly();
     }
@@ -47,6 +51,13 @@ internal sealed class SimulatedCluster
     public Operator Operator { get; }
 
     public CommitLedger Ledger { get; }
+
+    public RecordLog Records { get; }
+
+    public Repository Repository { get; }
+
+    /// <summary>True from a loss of data on a disk or in etcd until the cluster is healthy again.</summary>
+    public bool HasLostState { get; set; }
 
     public IReadOnlyList<Node> Nodes { get; }
 
@@ -83,10 +94,17 @@ internal sealed class SimulatedCluster
         : Poolers.FirstOrDefault(p => p.LastServed < since) is { } unserved ? $"no commit passes the pooler on {unserved.Settings.Name}"
         : null;
 
-    /// <summary>The same, or a standby that does not stream from its upstream.</summary>
-    public string? FindDamage(TimeSpan since) => FindOutage(since) ?? Nodes
-        .Where(n => n != Primary && n.Server.Postmaster?.Receiver.Upstream?.Name != UpstreamOf(n))
-        .Select(n => $"{n.Name} does not stream from {UpstreamOf(n)}").FirstOrDefault();
+    /// <summary>The same, or a standby that does not stream from its upstream, or a server without the cluster's settings.</summary>
+    public string? FindDamage(TimeSpan since) => FindOutage(since)
+        ?? FindStrandedStandbys().Select(n => $"{n.Name} does not stream from {UpstreamOf(n)}").FirstOrDefault()
+        ?? (SettingsRecord.Read(Etcd.Get(StoreKeys.Settings))?.Current.Number is { } accepted
+            && Nodes.FirstOrDefault(n => n.Server.Postmaster!.Configuration.Managed.Revision != accepted) is { } other
+                ? $"{other.Name} does not have the accepted settings"
+                : null);
+
+    /// <summary>Requires a primary.</summary>
+    public IEnumerable<Node> FindStrandedStandbys() =>
+        Nodes.Where(n => n != Primary && n.Server.Postmaster?.Receiver.Upstream?.Name != UpstreamOf(n));
 
     /// <summary>A cascading standby has to use its first choice, unless the primary lists it as a synchronous standby.</summary>
     private string UpstreamOf(Node standby) =>
@@ -96,7 +114,7 @@ internal sealed class SimulatedCluster
             : Primary!.Name;
 
     /// <summary>Clients on the servers' own hosts, whom neither a pooler nor a partition keeps from a deposed primary.</summary>
-    private void WriteDirectly()
+    public void WriteDirectly()
     {
         foreach (var node in Nodes)
         {
@@ -105,8 +123,6 @@ internal sealed class SimulatedCluster
                 node.Server.Postmaster!.Commit(_ => { });
             }
         }
-
-        Ledger.VerifyOneWriter();
     }
 
     private void OnStoreChanged(StoreEvent change)

@@ -4,8 +4,8 @@ using PgCluster.Tests.Simulation.Postgres;
 namespace PgCluster.Tests.Simulation.Cluster;
 
 /// <summary>
-/// The guard of one boot. It is the host's first process, so after a freeze of the host it acts before PostgreSQL continues. A real
-/// guard races with PostgreSQL then: see "Limits of the software watchdog" in docs/explanation/leader-election.md.
+/// The software watchdog of one boot. It is the host's first process, so after a freeze of the host it acts before PostgreSQL continues,
+/// unless it is stalled. See "Limits of the software watchdog" in docs/explanation/leader-election.md.
 /// </summary>
 internal sealed class SimulatedGuard : ISoftwareWatchdog
 {
@@ -15,6 +15,9 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     private readonly Server _server;
     private bool _isOverdue;
     private bool _isPolling;
+    private int _stalls;
+    private TimeSpan _killAt;
+    private TimeSpan? _freezeAt;
     private SimulatedProcess? _frozen;
 
     public SimulatedGuard(Server server)
@@ -43,17 +46,35 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool CanFreeze => true;
 
+    public SimulatedProcess Process => _process;
+
+    /// <summary>True while a stall has made it miss a deadline. Only then may its server be a second writer.</summary>
+    public bool HasMissedDeadline => _stalls > 0 && IsArmed && (_server.World.Now > _killAt || _server.World.Now > _freezeAt);
+
+    public void Stall()
+    {
+        _stalls++;
+        _process.Freeze();
+    }
+
+    public void Continue()
+    {
+        _process.Thaw();
+        _process.Post(Ms(100), () => _stalls--);
+    }
+
     public Task EnsureAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public void Arm(TimeSpan fromNow)
     {
-        IsArmed = true;
+        (IsArmed, _killAt) = (true, _server.World.Now + fromNow);
         _deadline.Change(fromNow > TimeSpan.Zero ? fromNow : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
         SetOverdue(_isOverdue);
     }
 
     public void FreezeAfter(TimeSpan? fromNow)
     {
+        _freezeAt = _server.World.Now + fromNow;
         _freezeDeadline.Change(fromNow > TimeSpan.Zero ? fromNow.Value : Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         SetOverdue(fromNow <= TimeSpan.Zero);
     }

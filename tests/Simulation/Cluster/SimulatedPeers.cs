@@ -11,21 +11,21 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
     {
         if (!_agents.TryGetValue(name, out var agent))
         {
-            _agents[name] = agent = Connect<INodeAgent>(name, a => a.Commands, Reason.AgentUnreachable);
+            _agents[name] = agent = Connect<INodeAgent>(name, a => a.Supervisor.Commands, Reason.AgentUnreachable);
         }
 
         return agent;
     }
 
-    public ILeaseGrantor Grantor(string name) => Connect<ILeaseGrantor>(name, a => a.Grantor, Reason.AgentUnreachable);
+    public ILeaseGrantor Grantor(string name) => Connect<ILeaseGrantor>(name, a => a.Supervisor.Grantor, Reason.AgentUnreachable);
 
-    public IOperationHost Operations(string name) => Connect<IOperationHost>(name, a => a.Operations!, Reason.AgentUnreachable);
+    public IOperationHost Operations(string name) => Connect<IOperationHost>(name, a => a.Operations, Reason.AgentUnreachable);
 
     public IPoolerAgent Pooler(string name, string keeper) => Connect<IPoolerAgent>(name, a => a.Keeper!, Reason.PoolerUnreachable);
 
-    public ISettingsAgent Settings(string name) => throw new NotSupportedException();
+    public ISettingsAgent Settings(string name) => Connect<ISettingsAgent>(name, a => a.Supervisor.Settings, Reason.AgentUnreachable);
 
-    public IBackupAgent Backups(string name) => throw new NotSupportedException();
+    public IBackupAgent Backups(string name) => Connect<IBackupAgent>(name, a => a.Supervisor.Backups, Reason.AgentUnreachable);
 
     public IDaemonControl Daemons(string keeper) => throw new NotSupportedException();
 
@@ -47,7 +47,8 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
     public async Task<bool> HostAnswersAsync(string node, CancellationToken cancellationToken)
     {
         var (host, network) = (cluster[node].Host, caller.World.Network);
-        var answers = host is { IsOn: true, IsFrozen: false } && network.Connects(caller.Host, host) && network.Connects(host, caller.Host);
+        var answers = host is { IsOn: true, IsFrozen: false } && network.Connects(caller.Host, host)
+            && !network.IsBlocked(caller.Host, host);
         await Task.Delay(answers ? network.Latency(caller.Host, host) * 2 : Timeout.InfiniteTimeSpan, caller.Clock, cancellationToken);
         return true;
     }

@@ -1,6 +1,5 @@
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
-using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;
@@ -18,10 +17,10 @@ internal sealed class SimulatedLab : IServerLab, IPoolerLab
     private SimulatedLab(World world)
     {
         _script = world.AddHost("test").Spawn("script");
-        var (wal, ledger) = (WalRecord.First(), new CommitLedger(world, _servers.Values, isSynchronous: false));
+        var wal = WalRecord.First();
         foreach (var name in (string[])["pg01", "pg02", "pg03"])
         {
-            var server = _servers[name] = new(world.AddHost(name), _servers, ledger) { RetryInterval = Ms(200) };
+            var server = _servers[name] = new(world.AddHost(name), _servers, observer: null) { RetryInterval = Ms(200) };
             server.Disk.Files = DataFiles.Of(wal, new(Upstream: name == "pg01" ? null : "pg01"));
             server.Spawn();
             _ports[name] = new(_script, server, Seconds(1.5));

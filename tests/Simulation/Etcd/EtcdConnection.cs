@@ -9,6 +9,8 @@ internal sealed class EtcdConnection(SimulatedProcess process, EtcdServer server
 
     public EtcdServer Server => server;
 
+    public long HighestRevision => _highestRevision;
+
     /// <summary>How often an answer has shown a lower revision than an earlier one.</summary>
     public int Generation { get; private set; }
 

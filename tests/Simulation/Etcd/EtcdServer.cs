@@ -26,6 +26,9 @@ internal sealed class EtcdServer
     /// <summary>True while its quota is exceeded: it refuses puts and new leases.</summary>
     public bool IsFull { get; set; }
 
+    /// <summary>The value of <c>--bump-revision</c> for a restore.</summary>
+    public long RevisionBump { get; set; }
+
     public static string KeyOf(StoreEvent change) => change is StoreEvent.Put put ? put.Entry.Key : ((StoreEvent.Delete)change).Key;
 
     public StoreEntry? Get(string key) => _keys.GetValueOrDefault(key)?.Entry;
@@ -121,7 +124,7 @@ internal sealed class EtcdServer
         return () =>
         {
             Process.Kill();
-            (Process, _keys, Revision) = (Host.Spawn("server"), keys, revision);
+            (Process, _keys, Revision) = (Host.Spawn("server"), keys, revision + RevisionBump);
             _events.RemoveAll(e => e.Revision > revision);
             _leases.Clear();
             leases.ForEach(l => Watch(l.Key, l.TimeToLive));

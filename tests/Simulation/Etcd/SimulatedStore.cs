@@ -10,6 +10,8 @@ internal sealed class SimulatedStore(SimulatedProcess process, EtcdServer server
 
     public int Generation => _connection.Generation;
 
+    public long HighestRevision => _connection.HighestRevision;
+
     public Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken) =>
         ReadAsync(() => server.Get(key), cancellationToken);
 

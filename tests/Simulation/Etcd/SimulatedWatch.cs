@@ -81,6 +81,11 @@ internal sealed class SimulatedWatch : IStoreWatch
             {
                 (_generation, _unsent) = (_connection.Generation, [new StoreEvent.Gap(Server.Revision, WentBack: true)]);
             }
+            else if (Server.RevisionBump > 0)
+            {
+                // --bump-revision requires --mark-compacted.
+                _unsent = [new StoreEvent.Gap(Server.Revision, WentBack: false)];
+            }
         }
 
         var batch = _unsent;

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
 
@@ -9,8 +8,7 @@ internal static class DowntimeScenarios
 {
     private static readonly TimeSpan Quickly = Seconds(3.5);
 
-    private static readonly ClusterSetup NewCluster =
-        ClusterSetup.Of(3, new() { Mode = SynchronousMode.Availability }).With(LeaderConfig.OfNewCluster);
+    private static readonly ClusterSetup NewCluster = ClusterSetup.Shipped();
 
     public static IEnumerable<Regression> All =>
     [
@@ -19,8 +17,8 @@ internal static class DowntimeScenarios
             NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, () => ExpectNewPrimaryAsync(scene))),
         Of("crash-right-after-the-standbys-agents-have-restarted", CrashAfterRestartsAsync),
         Of("stalled-agent-keeps-its-primary", StallAgentAsync),
-        Of("one-isolated-standby-revokes-nothing", scene => WithoutFailoverAsync(
-            scene, () => NetworkFaults.WhileCutAsync(scene, scene.Victim, [scene.Cluster["pg2"]], scene.HoldAsync))),
+        Of("one-isolated-standby-revokes-nothing", scene => scene.SparingPrimaryAsync(
+            () => NetworkFaults.WhileCutAsync(scene, scene.Victim, [scene.Cluster["pg2"]], scene.HoldAsync))),
         Of("standby-lost-right-after-etcd-has-returned", LoseStandbyAfterEtcdAsync),
         Of("old-primary-returns-with-a-paused-pooler", ReturnAfterFailoverAsync),
         Of("primary-serves-reads-without-etcd", ServeReadsAsync, NewCluster.With(new())),
@@ -53,18 +51,7 @@ internal static class DowntimeScenarios
         await scene.HoldAsync();
     }
 
-    private static async Task WithoutFailoverAsync(Scene scene, Func<Task> fault)
-    {
-        var postmaster = scene.Victim.Server.Postmaster;
-        await fault();
-        await scene.WaitAsync(Seconds(5), Seconds(6));
-        if (scene.Victim.Server is not { AcceptsWrites: true } server || server.Postmaster != postmaster)
-        {
-            scene.World.Fail("a healthy primary was stopped");
-        }
-    }
-
-    private static Task StallAgentAsync(Scene scene) => WithoutFailoverAsync(scene, async () =>
+    private static Task StallAgentAsync(Scene scene) => scene.SparingPrimaryAsync(async () =>
     {
         scene.Victim.Agent!.Process.Freeze();
         await scene.WaitAsync(Seconds(3), Seconds(4));
@@ -76,7 +63,7 @@ internal static class DowntimeScenarios
         scene.Victim.Agent.Process.Thaw();
     });
 
-    private static Task LoseStandbyAfterEtcdAsync(Scene scene) => WithoutFailoverAsync(scene, async () =>
+    private static Task LoseStandbyAfterEtcdAsync(Scene scene) => scene.SparingPrimaryAsync(async () =>
     {
         await WithoutEtcdAsync(scene, () => { });
         await scene.WaitAsync(Seconds(3), Seconds(4));

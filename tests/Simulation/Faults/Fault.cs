@@ -1,4 +1,5 @@
 using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Oracles;
 
 namespace PgCluster.Tests.Simulation.Faults;
 
@@ -13,6 +14,15 @@ internal sealed record Fault(string Name, Func<Scene, Task> RunAsync)
     /// </summary>
     public TimeSpan? Outage { get; init; }
 
+    /// <summary>The shorter limit for a primary that has a standby lease; null if it is the same.</summary>
+    public TimeSpan? OutageWithStandbyLease { get; init; }
+
+    /// <summary>True when it affects only its victim, so that the other nodes must cope with it for any length of time.</summary>
+    public bool IsLocal { get; init; }
+
+    /// <summary>Whether the primary must keep running when this is the only fault, even if the primary is the victim.</summary>
+    public Func<ClusterSetup, bool> SparesPrimary { get; init; } = _ => false;
+
     /// <summary>True when it destroys stored state. A run has one such fault at most.</summary>
     public bool DestroysState { get; init; }
 
@@ -23,6 +33,10 @@ internal sealed record Fault(string Name, Func<Scene, Task> RunAsync)
     public int Weight { get; init; } = 1;
 
     public Func<ClusterSetup, bool> Applies { get; init; } = _ => true;
+
+    /// <summary>Several faults in a fixed order, in a healthy cluster. The victim is the primary.</summary>
+    public static Fault Sequence(string name, Func<Scene, Task> run) =>
+        new(name, scene => run(scene with { Victim = scene.Cluster.Primary! })) { OnlyAlone = true, Weight = 2 };
 }
 
 /// <summary>One occurrence of a fault.</summary>
@@ -52,5 +66,26 @@ internal sealed record Scene(SimulatedCluster Cluster, Node Victim, Snapshots Sn
         begin();
         await HoldAsync();
         end();
+    }
+
+    /// <summary>Fails the run if the primary does not survive the fault.</summary>
+    public async Task SparingPrimaryAsync(Func<Task> fault)
+    {
+        var postmaster = Cluster.Primary!.Server.Postmaster!;
+        await fault();
+        await WaitAsync(Seconds(10), Seconds(11));
+        if (!await World.UntilAsync(() => Cluster.Primary?.Server.Postmaster == postmaster, Seconds(5)))
+        {
+            World.Fail($"{Violation.NeedlessStop}: the healthy primary {postmaster.Server.Name} was stopped");
+        }
+    }
+
+    /// <summary>Fails the run unless an operation that met no fault has succeeded.</summary>
+    public void ExpectSuccess(string operation, OperationOutcome? outcome)
+    {
+        if (IsAlone && outcome != OperationOutcome.Succeeded)
+        {
+            World.Fail($"{operation} without faults has ended as {outcome?.ToString() ?? "refused"}");
+        }
     }
 }

@@ -8,13 +8,33 @@ internal static class HostFaults
     /// <summary>leader.ttl, and the time for an election and a promotion.</summary>
     public static readonly TimeSpan LeaseAndElection = Seconds(15);
 
+    /// <summary>The 2 s of the guarantees, and the time until a simulated client sends its next transaction.</summary>
+    public static readonly TimeSpan StandbyLeaseAndElection = Seconds(3);
+
     public static IEnumerable<Fault> All =>
     [
-        new("host-lost", scene => WhileOffAsync(scene.Victim, scene.HoldAsync)) { Outage = LeaseAndElection },
-        new("host-frozen", scene => scene.DuringAsync(scene.Victim.Host.Freeze, scene.Victim.Host.Thaw)) { Outage = LeaseAndElection },
+        .. Local.Select(fault => fault with { IsLocal = true }),
         new("power-cut", scene => PowerCutAsync(scene, () => { })),
+        new("watchdog-stalled", StallWatchdogAsync) { Applies = NeedsStandby },
+        new("agent-and-watchdog-stalled", StallAgentAndWatchdogAsync) { Applies = NeedsStandby, Outage = LeaseAndElection },
+    ];
+
+    private static IEnumerable<Fault> Local =>
+    [
+        new("host-lost", scene => WhileOffAsync(scene.Victim, scene.HoldAsync))
+        {
+            Outage = LeaseAndElection, OutageWithStandbyLease = StandbyLeaseAndElection,
+        },
+        new("host-frozen", scene => scene.DuringAsync(scene.Victim.Host.Freeze, scene.Victim.Host.Thaw))
+        {
+            Outage = LeaseAndElection, OutageWithStandbyLease = Seconds(6),
+        },
         new("agent-killed", scene => scene.DuringAsync(() => scene.Victim.Agent?.Process.Kill(), scene.Victim.StartAgent)),
-        new("agent-restarted", RestartAgentAsync) { Outage = Seconds(3) },
+        new("agent-restarted", RestartAgentAsync) { Outage = Seconds(3), SparesPrimary = _ => true },
+
+        // The safety margins must absorb this much in addition to the drift of the clocks.
+        new("watchdog-late", scene => scene.DuringAsync(
+            () => scene.Victim.Guard.Process.Lateness = Ms(80), () => scene.Victim.Guard.Process.Lateness = Ms(1))),
         new("agent-frozen", scene => OfAgentAsync(scene, agent => agent.Freeze(), agent => agent.Thaw())),
         new("agent-slow", scene => OfAgentAsync(scene, a => a.Lateness = scene.Dice.Spread(Ms(50), Seconds(3)), a => a.Lateness = Ms(1))),
     ];
@@ -47,6 +67,14 @@ internal static class HostFaults
             await scene.WaitAsync(Seconds(8), Seconds(20));
         });
     }));
+
+    /// <summary>A stalled watchdog allows a second writer. Only synchronous replication keeps that from acknowledging commits.</summary>
+    private static bool NeedsStandby(ClusterSetup setup) => setup is { IsSynchronous: true, ListOnPrimaryOnly: false };
+
+    private static Task StallWatchdogAsync(Scene scene) => scene.DuringAsync(scene.Victim.Guard.Stall, scene.Victim.Guard.Continue);
+
+    private static Task StallAgentAndWatchdogAsync(Scene scene) =>
+        StallWatchdogAsync(scene with { HoldAsync = () => OfAgentAsync(scene, agent => agent.Freeze(), agent => agent.Thaw()) });
 
     private static async Task RestartAgentAsync(Scene scene)
     {

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
@@ -11,7 +10,7 @@ internal static class OperatorActions
     public static IEnumerable<Fault> All =>
     [
         new("planned-failover", FailOverAsync) { Outage = Seconds(3) },
-        new("forced-failover", scene => scene.Cluster.Operator.FailOverAsync(new() { Force = true })) { Applies = IsAutomatic },
+        new("forced-failover", scene => scene.Cluster.Operator.FailOverAsync(new() { Force = true })),
         new("client-killed", KillClientAsync),
         new("rolling-restart", scene => scene.Cluster.Operator.RestartAsync()),
         new("new-primary-lost", LoseNewPrimaryAsync) { Outage = Seconds(45) },
@@ -20,18 +19,21 @@ internal static class OperatorActions
         new("restored-by-hand", RestoreByHandAsync) { OnlyAlone = true, DestroysState = true },
     ];
 
-    private static bool IsAutomatic(ClusterSetup setup) => setup.Config.Failover.Mode == FailoverMode.Automatic;
-
     private static async Task FailOverAsync(Scene scene)
     {
-        var errors = scene.Cluster.Poolers.Sum(p => p.Errors);
-        var target = scene.Victim == scene.Cluster.Primary ? null : scene.Victim.Name;
-        var losses = scene.Cluster.Ledger.Losses;
-        var outcome = await scene.Cluster.Operator.FailOverAsync(new() { Target = target });
-        (errors, losses) = (scene.Cluster.Poolers.Sum(p => p.Errors) - errors, scene.Cluster.Ledger.Losses - losses);
-        if (scene.IsAlone && (outcome is not (null or OperationOutcome.Succeeded) || errors + losses > 0))
+        var (cluster, errors) = (scene.Cluster, scene.Cluster.Poolers.Sum(p => p.Errors));
+        var isCandidate = scene.Victim != cluster.Primary && (!scene.IsAlone || cluster.Config.Node(scene.Victim.Name).MayBeSynchronous);
+        var outcome = await cluster.Operator.FailOverAsync(new() { Target = isCandidate ? scene.Victim.Name : null });
+
+        // The checks refuse a target whose commits would wait for no standby.
+        if (outcome is not null || !cluster.Setup.ListOnPrimaryOnly)
         {
-            scene.World.Fail($"a planned failover without faults has ended as {outcome}, with {errors} client errors and {losses} losses");
+            scene.ExpectSuccess("a planned failover", outcome);
+        }
+
+        if (scene.IsAlone && cluster.Poolers.Sum(p => p.Errors) > errors)
+        {
+            scene.World.Fail("a planned failover without faults has caused client errors");
         }
     }
 

@@ -49,7 +49,11 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
                 3, Availability with { Method = SynchronousMethod.First }, failover: new() { PrimaryCrash = CrashPolicy.Failover }),
             new("stale-list-after-a-restore-of-etcd", RestoreBeforeListChangeAsync)),
         .. DowntimeScenarios.All,
+        .. SafetyScenarios.All,
     ];
+
+    /// <summary>True to hold the fault to the limits of a drill.</summary>
+    public bool IsDrill { get; init; }
 
     private static async Task CrashBeforePromotionAsync(Scene scene)
     {
@@ -254,7 +258,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
     }
 
     /// <summary>etcd forgets a failover, and only the old primary is left to notice.</summary>
-    private static Task RestoreBeforeFailoverAsync(Scene scene)
+    public static Task RestoreBeforeFailoverAsync(Scene scene)
     {
         var restore = scene.Cluster.Etcd.TakeSnapshot();
         return NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, async () =>

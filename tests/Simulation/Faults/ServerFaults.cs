@@ -7,8 +7,17 @@ namespace PgCluster.Tests.Simulation.Faults;
 /// <summary>Faults of PostgreSQL and of its disk.</summary>
 internal static class ServerFaults
 {
-    public static IEnumerable<Fault> All =>
+    public static IEnumerable<Fault> All => Local.Select(fault => fault with { IsLocal = true });
+
+    private static IEnumerable<Fault> Local =>
     [
+        new("standby-lags", scene => scene.DuringAsync(
+            () => scene.Victim.Server.Lag = scene.Dice.Spread(Ms(200), Seconds(8)), () => scene.Victim.Server.Lag = TimeSpan.Zero)),
+        new("replication-reset", scene =>
+        {
+            scene.Victim.Server.Postmaster?.Senders.Disconnect();
+            return Task.CompletedTask;
+        }),
         new("postmaster-killed", scene => CrashAsync(scene, TimeSpan.Zero, Kill)) { Outage = Seconds(7) },
         new("backend-killed", scene => CrashAsync(scene, TimeSpan.Zero, KillBackend)) { Outage = Seconds(7) },
         new("slow-recovery", RecoverSlowlyAsync) { Outage = Seconds(7), Applies = FailsOverAtOnce },

@@ -7,8 +7,13 @@ internal static class StorageFaults
 {
     public static IEnumerable<Fault> All =>
     [
-        new("etcd-without-quorum", LoseQuorumAsync),
-        new("etcd-full", scene => scene.DuringAsync(() => scene.Cluster.Etcd.IsFull = true, () => scene.Cluster.Etcd.IsFull = false)),
+        new("etcd-without-quorum", LoseQuorumAsync) { SparesPrimary = setup => setup.Config.Leader.Failsafe },
+        new("etcd-returns-briefly", ReturnBrieflyAsync) { SparesPrimary = setup => setup.Config.Leader.Failsafe },
+        new("etcd-returns-slowly", ReturnSlowlyAsync) { SparesPrimary = setup => setup.Config.Leader.Failsafe },
+        new("etcd-full", scene => scene.DuringAsync(() => scene.Cluster.Etcd.IsFull = true, () => scene.Cluster.Etcd.IsFull = false))
+        {
+            SparesPrimary = _ => true,
+        },
         new("etcd-restored", RestoreEtcdAsync) { DestroysState = true },
         new("disk-restored", scene => ReplaceDiskAsync(scene, scene.Snapshots.PickDisk(scene.Victim))) { DestroysState = true },
         new("disk-lost", scene => ReplaceDiskAsync(scene, null)) { DestroysState = true },
@@ -36,8 +41,26 @@ internal static class StorageFaults
         });
     }
 
+    private static async Task ReturnBrieflyAsync(Scene scene)
+    {
+        var outage = scene with { HoldAsync = async () => await scene.WaitAsync(Seconds(11), Seconds(15)) };
+        for (var outages = 0; outages < 3; outages++)
+        {
+            await LoseQuorumAsync(outage);
+            await scene.WaitAsync(Ms(2), Seconds(2));
+        }
+    }
+
+    private static async Task ReturnSlowlyAsync(Scene scene)
+    {
+        await LoseQuorumAsync(scene with { HoldAsync = async () => await scene.WaitAsync(Seconds(11), Seconds(20)) });
+        var host = scene.Cluster.Etcd.Host;
+        await scene.DuringAsync(() => host.ExtraLatency = scene.Dice.Between(Seconds(1), Seconds(2)), () => host.ExtraLatency = default);
+    }
+
     private static async Task RestoreEtcdAsync(Scene scene)
     {
+        scene.Cluster.Etcd.RevisionBump = scene.Dice.Chance(0.3) ? 1_000_000 : 0;
         var restore = scene.Snapshots.PickEtcd();
         scene.Cluster.Etcd.Process.Kill();
         await scene.WaitAsync(Seconds(10), Seconds(30));

@@ -55,4 +55,13 @@ internal enum Signal
 
 /// <param name="Upstream">The host in primary_conninfo; null when that is empty.</param>
 /// <param name="Slot">primary_slot_name.</param>
-internal sealed record ServerConfiguration(string SynchronousStandbyNames = "", string? Upstream = null, string Slot = "");
+internal sealed record ServerConfiguration(string SynchronousStandbyNames = "", string? Upstream = null, string Slot = "")
+{
+    public ManagedSettings Managed { get; init; } = ManagedSettings.Default;
+}
+
+/// <summary>pgcluster.conf, with one setting that needs a reload and one that needs a restart.</summary>
+internal sealed record ManagedSettings(long Revision, string WorkMem, string SharedBuffers)
+{
+    public static ManagedSettings Default { get; } = new(0, "4MB", "128MB");
+}

@@ -4,10 +4,26 @@ namespace PgCluster.Tests.Simulation.Postgres;
 internal sealed class Disk(World world)
 {
     private readonly List<(SimulatedProcess Writer, Action Done)> _waiting = [];
+    private readonly List<DataFiles> _former = [];
     private int _hangs;
 
     /// <summary>Null while the directory is empty.</summary>
-    public DataFiles? Files { get; set; }
+    public DataFiles? Files
+    {
+        get;
+        set
+        {
+            if (field is not null)
+            {
+                _former.Add(field);
+            }
+
+            field = value;
+        }
+    }
+
+    /// <summary>The restored copy next to the data directory; null when there is none.</summary>
+    public WalRecord? RestoredCopy { get; set; }
 
     public bool IsHung => _hangs > 0;
 
@@ -34,6 +50,9 @@ internal sealed class Disk(World world)
         Write(writer, written.SetResult);
         return written.Task;
     }
+
+    /// <summary>True if the record is in the data directory, or in one that has been replaced.</summary>
+    public bool HasReceived(WalRecord record) => Files?.Wal.Contains(record) == true || _former.Exists(old => old.Wal.Contains(record));
 
     public void Hang() => _hangs++;
 

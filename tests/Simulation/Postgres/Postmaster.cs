@@ -19,7 +19,7 @@ internal sealed class Postmaster
     public Postmaster(Server server, int pid, bool fails)
     {
         (Server, Pid, Process, Configuration) = (server, pid, server.Host.Spawn("postgres"), server.Files.Configuration);
-        (Senders, Receiver) = (new(this), new(this));
+        (Senders, Receiver, SharedBuffers) = (new(this), new(this), Configuration.Managed.SharedBuffers);
         Process.Exited.UnsafeRegister(_ => Disconnect(), null);
         Later(Ms(20), fails ? Process.Kill : Recover);
     }
@@ -36,6 +36,9 @@ internal sealed class Postmaster
 
     /// <summary>The settings in force.</summary>
     public ServerConfiguration Configuration { get; private set; }
+
+    /// <summary>The value with which the server was started.</summary>
+    public string SharedBuffers { get; }
 
     public WalSenders Senders { get; }
 
@@ -164,7 +167,7 @@ internal sealed class Postmaster
     {
         Phase = Phase.Primary;
         Server.Say($"ACCEPTS WRITES at {Files.Wal}, synchronous_standby_names = '{Configuration.SynchronousStandbyNames}'");
-        Server.Observer.Opened(Server);
+        Server.Observer?.Opened(Server);
         Server.World.Reached(Server.Host);
     }
 

@@ -13,7 +13,7 @@ internal interface ICommitObserver
 
 /// <summary>PostgreSQL on one host: its disk, its postmaster if one runs, and how well it works.</summary>
 /// <param name="all">The servers of the run, by host name.</param>
-internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all, ICommitObserver observer)
+internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all, ICommitObserver? observer)
 {
     public const int Port = 5432;
 
@@ -26,7 +26,7 @@ internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all,
 
     public World World => host.World;
 
-    public ICommitObserver Observer => observer;
+    public ICommitObserver? Observer => observer;
 
     public Disk Disk { get; } = new(host.World);
 
@@ -54,13 +54,16 @@ internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all,
     /// <summary>wal_sender_timeout and wal_receiver_timeout.</summary>
     public TimeSpan ReplicationTimeout { get; init; } = Seconds(60);
 
+    /// <summary>How long its upstream holds WAL back. That WAL is lost with the upstream.</summary>
+    public TimeSpan Lag { get; set; }
+
+    /// <summary>Changes whenever a postmaster starts.</summary>
+    public int Starts => _lastPid;
+
     public Server At(string hostName) => all[hostName];
 
     /// <summary>Starts a postmaster, as the agent or any other program does.</summary>
     /// <param name="withFallback">True when it is given a configuration without the error.</param>
-    /// <summary>Changes whenever a postmaster starts.</summary>
-    public int Starts => _lastPid;
-
     public Postmaster Spawn(bool withFallback = false) =>
         _postmaster = new(this, ++_lastPid, fails: HasConfigurationError && !withFallback);
 

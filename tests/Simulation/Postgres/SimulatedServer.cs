@@ -15,6 +15,7 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
         var (replication, upkeep) = (new ReplicationPort(_access, process), new UpkeepPorts(_access));
         (Process, Replication, Settings, StandbySource) = (process, replication, replication, new StandbySourcePort(_access, process));
         (Queries, Slots, Inspection, Archive) = (upkeep, upkeep, upkeep, upkeep);
+        Configuration = new ConfigurationPort(_access);
     }
 
     public IServerProcess Process { get; }
@@ -25,7 +26,7 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
 
     public IServerSettings Settings { get; }
 
-    public IServerConfiguration Configuration => throw new NotSupportedException("A simulated cluster does not manage settings.");
+    public IServerConfiguration Configuration { get; }
 
     public IStandbySource StandbySource { get; }
 
@@ -47,6 +48,9 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
         await _access.Moment();
         return status;
     }
+
+    public BackupPorts BackupsIn(Repository repository) =>
+        new(new RepositoryPort(_access, repository), new RestorePort(_access, repository));
 
     public bool WalReaches(int timeline, Lsn lsn) => Server.Disk.Files?.Wal.End >= lsn;
 

@@ -135,7 +135,7 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
         Server.RecoveryTime = TimeSpan.Zero;
         if (old is not null)
         {
-            Server.Observer.Discarded(Server, old.Wal, source);
+            Server.Observer?.Discarded(Server, old.Wal, source);
         }
     }
 }

@@ -42,7 +42,8 @@ internal sealed class WalSenders(Postmaster postmaster)
     public void Send()
     {
         var wal = Wal;
-        _links.ForEach(link => link.ToReceiver(() => link.Receiver.Receiver.Receive(link, wal)));
+        _links.ForEach(link => postmaster.Later(
+            link.Receiver.Server.Lag, () => link.ToReceiver(() => link.Receiver.Receiver.Receive(link, wal))));
     }
 
     public void Confirm(ReplicationLink link, Lsn flushed, Lsn replayed)
@@ -73,7 +74,7 @@ internal sealed class WalSenders(Postmaster postmaster)
     {
         while (_waiting.TryPeek(out var next) && IsConfirmed(next.Commit))
         {
-            postmaster.Server.Observer.Acknowledged(postmaster.Server, _waiting.Dequeue().Commit);
+            postmaster.Server.Observer?.Acknowledged(postmaster.Server, _waiting.Dequeue().Commit);
             next.Done(true);
         }
     }

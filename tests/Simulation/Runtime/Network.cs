@@ -3,16 +3,32 @@ namespace PgCluster.Tests.Simulation.Runtime;
 /// <summary>Messages between hosts. As with TCP, a message that meets a partition is delivered when the partition ends.</summary>
 internal sealed class Network(World world)
 {
-    private readonly List<(Host One, Host Other)> _cuts = [];
+    private readonly List<(Host From, Host To)> _cuts = [];
+    private readonly List<(Host From, Host To)> _blocks = [];
     private readonly List<(Host From, int Boot, Host To, Action Arrive)> _held = [];
 
-    public bool Connects(Host from, Host to) => to.IsOn && !IsCut(from, to);
+    public bool Connects(Host from, Host to) => to.IsOn && !IsCut(from, to) && !IsCut(to, from);
 
-    public void Cut(Host one, Host other) => _cuts.Add((one, other));
+    /// <summary>True while a firewall drops the calls from one host to the agent of another. Replication is not affected.</summary>
+    public bool IsBlocked(Host from, Host to) => _blocks.Contains((from, to));
+
+    public void Block(Host from, Host to) => _blocks.Add((from, to));
+
+    public void Unblock(Host from, Host to) => _blocks.Remove((from, to));
+
+    public void Cut(Host one, Host other) => _cuts.AddRange((one, other), (other, one));
+
+    public void CutOneWay(Host from, Host to) => _cuts.Add((from, to));
 
     public void Heal(Host one, Host other)
     {
-        _cuts.Remove((one, other));
+        _cuts.Remove((other, one));
+        HealOneWay(one, other);
+    }
+
+    public void HealOneWay(Host sender, Host receiver)
+    {
+        _cuts.Remove((sender, receiver));
         var freed = _held.FindAll(m => !IsCut(m.From, m.To));
         _held.RemoveAll(m => !IsCut(m.From, m.To));
         var retransmission = world.Dice.Spread(Ms(1), Seconds(2));
@@ -56,5 +72,5 @@ internal sealed class Network(World world)
     public TimeSpan Latency(Host from, Host to) =>
         from == to ? Ms(0.1) : world.Dice.Between(Ms(0.1), Ms(1.5) + from.ExtraLatency + to.ExtraLatency);
 
-    private bool IsCut(Host one, Host other) => _cuts.Count > 0 && (_cuts.Contains((one, other)) || _cuts.Contains((other, one)));
+    private bool IsCut(Host from, Host to) => _cuts.Contains((from, to));
 }

@@ -29,14 +29,15 @@ internal sealed class RemoteCall<T>(SimulatedProcess caller, Endpoint to, Func<o
 
         _callerExit = caller.Exited.UnsafeRegister(_ => Abandon(), null);
         _cancellation = cancellationToken.UnsafeRegister(_ => caller.Post(() => GiveUp(a => a.TrySetCanceled(cancellationToken))), null);
-        var connects = World.Network.Connects(caller.Host, to.Host);
+        var isBlocked = World.Network.IsBlocked(caller.Host, to.Host);
+        var connects = !isBlocked && World.Network.Connects(caller.Host, to.Host);
         if (!connects)
         {
             TimeOut();
         }
 
         // On a connection that was open before the partition, the request arrives after it.
-        if (connects || (to.Host.IsOn && World.Dice.Chance(0.5)))
+        if (connects || (!isBlocked && to.Host.IsOn && World.Dice.Chance(0.5)))
         {
             World.Network.Send(caller.Host, to.Host, Arrive);
         }
@@ -65,12 +66,14 @@ internal sealed class RemoteCall<T>(SimulatedProcess caller, Endpoint to, Func<o
             _callee!.Post(Ms(0.1), _abandoned.Cancel);
         }
 
+        _callee!.OpenCalls++;
         var result = InvokeAsync(service);
         await ((Task)result).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _callee.OpenCalls--;
         exit.Unregister();
         if (result.Exception?.InnerException is { } error and not PgClusterException)
         {
-            World.Fail($"unexpected exception in a call to {_callee!.Name}: {error}");
+            World.Fail($"unexpected exception in a call to {_callee.Name}: {error}");
         }
 
         Reply(result.IsCanceled ? Task.FromException<T>(NoAnswer("the callee has cancelled the call")) : result);

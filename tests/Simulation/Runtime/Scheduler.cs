@@ -13,6 +13,9 @@ internal sealed class Scheduler : IThreadPoolWorkItem
     private Task _scenario = Task.CompletedTask;
     private long _order;
 
+    /// <summary>Raised when an event and all its continuations have run.</summary>
+    public event Action? Settled;
+
     /// <summary>Ticks since the beginning of the run.</summary>
     public long Now { get; private set; }
 
@@ -64,6 +67,7 @@ internal sealed class Scheduler : IThreadPoolWorkItem
     {
         try
         {
+            Settled?.Invoke();
             if (_begin is { } begin)
             {
                 (_begin, _scenario) = (null, begin());

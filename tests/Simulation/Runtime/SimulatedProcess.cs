@@ -31,6 +31,9 @@ internal sealed class SimulatedProcess
     /// <summary>The longest time by which its timers fire late.</summary>
     public TimeSpan Lateness { get; set; } = Ms(1);
 
+    /// <summary>The number of remote calls that it is serving.</summary>
+    public int OpenCalls { get; set; }
+
     public bool IsFrozen => _freezes > 0 || Host.IsFrozen;
 
     public bool IsRunning => IsAlive && !IsFrozen;
@@ -53,6 +56,25 @@ internal sealed class SimulatedProcess
         await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         World.Fail($"a loop of {Name} has ended: {running.Exception?.InnerException}");
     });
+
+    /// <summary>Runs work in this process for the scenario. Returns false if the process ends first.</summary>
+    public Task<bool> TryAsync(Func<Task> work)
+    {
+        var ended = new TaskCompletionSource<bool>();
+        Exited.UnsafeRegister(_ => World.Outside.Post(() => ended.TrySetResult(false)), null);
+        Post(async () =>
+        {
+            var running = Task.Run(work);
+            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!running.IsCompletedSuccessfully)
+            {
+                World.Fail($"unexpected exception in {Name}: {running.Exception?.InnerException}");
+            }
+
+            World.Outside.Post(() => ended.TrySetResult(IsAlive));
+        });
+        return ended.Task;
+    }
 
     public void Kill()
     {

@@ -14,6 +14,9 @@ internal sealed class World
     /// <summary>Raised when a host begins a step of a failover or a repair. Faults are aimed at these moments.</summary>
     public event Action<Host>? Milestone;
 
+    /// <summary>Raised in the state in which the run fails.</summary>
+    public event Action<string>? Failed;
+
     public Scheduler Scheduler { get; } = new();
 
     public Dice Dice { get; }
@@ -36,8 +39,12 @@ internal sealed class World
     /// <summary>Ends the run as failed.</summary>
     public void Fail(string why)
     {
-        Trace?.Write("FAILURE", why);
-        Scheduler.Fail(why);
+        if (Scheduler.Failure is null)
+        {
+            Trace?.Write("FAILURE", why);
+            Scheduler.Fail(why);
+            Failed?.Invoke(why);
+        }
     }
 
     /// <summary>False when the condition has not come true within the timeout.</summary>

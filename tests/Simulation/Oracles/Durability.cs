@@ -1,0 +1,65 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Postgres;
+
+namespace PgCluster.Tests.Simulation.Oracles;
+
+/// <summary>
+/// Holds in every state: the latest commit has reached as many standbys as a policy in etcd says, because elections rely on that record.
+/// In mode protection, it has also reached as many as the configuration says.
+/// </summary>
+internal sealed class Durability(SimulatedCluster cluster)
+{
+    private WalRecord? _latest;
+
+    public void Watch()
+    {
+        cluster.Ledger.CommitAcknowledged += OnAcknowledged;
+        cluster.Ledger.PrimaryOpened += OnOpened;
+        cluster.Records.PolicyChanged += VerifyPolicy;
+    }
+
+    private void OnOpened(Server primary)
+    {
+        // The ledger decides whether a loss was allowed.
+        _latest = _latest is not null && primary.Files.Wal.Contains(_latest) ? _latest : null;
+
+        // A standby that has no list of its own inherits one, unless too few nodes would be left to wait for.
+        if (cluster.Setup is { ListOnPrimaryOnly: true, CanSpareNode: true } && !cluster.Config.Nodes.Any(n => n.NoFailover)
+            && primary.Postmaster!.Configuration.SynchronousStandbyNames == "")
+        {
+            cluster.World.Fail($"commits of {primary.Name} wait for no standby, although those of the old primary did");
+        }
+    }
+
+    private void OnAcknowledged(Server primary, WalRecord commit)
+    {
+        if (!primary.CommitsWait)
+        {
+            return;
+        }
+
+        _latest = commit;
+        VerifyPolicy();
+        if (cluster[primary.Name].Configs.TrueForAll(config => config.Synchronous.Mode == SynchronousMode.Protection)
+            && cluster.Nodes.Count(n => n.Server != primary && n.Server.Disk.HasReceived(commit)) is var copies
+            && copies < cluster.Config.Synchronous.Standbys)
+        {
+            cluster.World.Fail($"{Violation.UnprotectedCommit}: {primary.Name} acknowledged {commit}, which {copies} standbys have");
+        }
+    }
+
+    private void VerifyPolicy()
+    {
+        if (cluster.Records.Policy is not { } recorded)
+        {
+            _latest = null;
+        }
+        else if (_latest is { } commit && !recorded.InForce.Any(policy => policy.Count <= cluster.Nodes.Count(n =>
+            n.Name != policy.Primary && n.Server.Disk.HasReceived(commit)
+            && policy.Standbys.Any(name => name == "*" || name.Equals(n.Name, StringComparison.OrdinalIgnoreCase)))))
+        {
+            cluster.World.Fail($"{Violation.UncoveredCommit}: too few standbys have {commit} for the policies in {recorded.ToJson()}");
+        }
+    }
+}

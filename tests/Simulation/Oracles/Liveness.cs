@@ -1,0 +1,99 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Postgres;
+
+namespace PgCluster.Tests.Simulation.Oracles;
+
+/// <summary>After the faults have ended, the cluster becomes healthy. The DBA does only what the manual requires.</summary>
+internal sealed class Liveness(SimulatedCluster cluster)
+{
+    /// <summary>Room for a crash recovery of 70 s that is given up twice, and for the lease of an operator's lock.</summary>
+    public static readonly TimeSpan Bound = TimeSpan.FromMinutes(6);
+
+    /// <summary>True when the last leader's data is lost, no standby is left to promote, and the cluster has reported that.</summary>
+    public bool NeedsOperator { get; private set; }
+
+    private World World => cluster.World;
+
+    public async Task VerifyAsync()
+    {
+        var since = World.Now;
+        await EndSuspensionsAsync();
+        while (!await World.UntilAsync(() => FindDamage(since) is null, Seconds(30)))
+        {
+            if (World.Now - since >= Bound)
+            {
+                World.Fail($"{Violation.NoRecovery}: {Bound.TotalMinutes} minutes after the last fault, {FindDamage(since)}");
+            }
+
+            await EndSuspensionsAsync();
+            await (World.Now - since < Bound / 4 ? Task.CompletedTask : cluster.Primary is null ? FailOverAsync() : RepairAsync());
+            if (NeedsOperator)
+            {
+                return;
+            }
+        }
+
+        // A slow recovery that has not taken place is no part of the next fault.
+        foreach (var node in cluster.Nodes)
+        {
+            node.Server.RecoveryTime = TimeSpan.Zero;
+        }
+
+        World.Trace?.Write("scenario", "the cluster is healthy");
+    }
+
+    private string? FindDamage(TimeSpan since) => cluster.FindDamage(since)
+        ?? (cluster.Records.Restore?.Timeline > cluster.Primary!.Server.Files.Wal.Timeline ? "the restore is incomplete"
+            : cluster.LastLeader?.Node != cluster.Primary.Name || cluster.Etcd.Get(StoreKeys.Leader) is null ? "the primary has no lease"
+            : cluster.Etcd.List(StoreKeys.SuspendedNodes) is [var suspension, ..] ? $"{suspension.Key} remains"
+            : null);
+
+    /// <summary>The DBA's earlier attempt may have failed, and a snapshot of etcd can contain a suspension.</summary>
+    private async Task EndSuspensionsAsync()
+    {
+        if (cluster.Etcd.Get(StoreKeys.Suspended) is not null)
+        {
+            await cluster.Operator.ResumeAsync();
+        }
+
+        foreach (var entry in cluster.Etcd.List(StoreKeys.SuspendedNodes)
+            .Where(e => cluster.HasLostState || e.Value.Contains("dba", StringComparison.Ordinal)))
+        {
+            await cluster.Operator.ResumeAsync(entry.Key[StoreKeys.SuspendedNodes.Length..]);
+        }
+    }
+
+    /// <summary>The DBA forces a failover after a loss of state that the cluster reports, or if automatic failover is off.</summary>
+    private async Task FailOverAsync()
+    {
+        var isManual = cluster.Nodes.Any(n => n.Config.Failover.Mode == FailoverMode.Manual);
+        var isNeeded = cluster.HasLostState
+            ? isManual || cluster.Records.Alerts.Count > 0
+            : isManual && cluster[cluster.LastLeader!.Node].Server.Files.Signal == Signal.Standby;
+        if (isNeeded)
+        {
+            NeedsOperator = cluster.HasLostState
+                && !cluster.Nodes.Any(n => n.Server.Disk.Files is { Signal: Signal.Standby, IsHalfRewound: false }
+                    && !cluster.Config.Node(n.Name).NoFailover);
+            var mayLoseData = cluster.HasLostState || cluster.Setup is { IsSynchronous: false } or { ListOnPrimaryOnly: true };
+            await cluster.Operator.FailOverAsync(new() { Force = true, AllowDataLoss = mayLoseData });
+        }
+    }
+
+    /// <summary>After a loss of state, the DBA reinitializes a standby that has other WAL than the primary, if that is reported.</summary>
+    private async Task RepairAsync()
+    {
+        var wal = cluster.Primary!.Server.Files.Wal;
+        foreach (var node in cluster.FindStrandedStandbys().ToList())
+        {
+            if (cluster.HasLostState && node.Server.Disk.Files is { } files && !wal.Contains(files.Wal)
+                && cluster.Records.Alerts.Exists(alert => alert.Contains(node.Name, StringComparison.Ordinal)))
+            {
+                cluster.Ledger.AllowDiscard();
+                await cluster.Operator.ReinitializeAsync(node.Name);
+            }
+        }
+    }
+}

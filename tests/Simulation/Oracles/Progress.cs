@@ -1,0 +1,34 @@
+using PgCluster.Tests.Simulation.Cluster;
+
+namespace PgCluster.Tests.Simulation.Oracles;
+
+/// <summary>Liveness while faults last: commits succeed, however long a minority of the nodes stays faulty.</summary>
+internal sealed class Progress(SimulatedCluster cluster, IReadOnlyList<Node> faulty)
+{
+    /// <summary>Room for wal_sender_timeout, the lease of an operator's lock, and a failover.</summary>
+    private static readonly TimeSpan Bound = TimeSpan.FromMinutes(3);
+
+    public async Task VerifyAsync()
+    {
+        // A fault may stop the writes only when a lease expires.
+        await cluster.World.Outside.After(Seconds(15));
+        var since = cluster.World.Now;
+        if (!await cluster.World.UntilAsync(() => FindOutage(since) is null, Bound) && !MustWaitForLeader())
+        {
+            cluster.World.Fail(
+                $"{Violation.NoProgress}: {FindOutage(since)}, although only {string.Join(" and ", faulty.Select(n => n.Name))} failed");
+        }
+    }
+
+    private string? FindOutage(TimeSpan since) =>
+        cluster.Primary is not { } primary ? "there is no primary"
+        : cluster.Ledger.LatestAt < since ? "no commit is acknowledged"
+        : cluster.Nodes.Except(faulty).Where(n => n.Pooler?.LastServed < since && cluster.World.Network.Connects(n.Host, primary.Host))
+            .Select(n => $"no commit passes the pooler on {n.Name}").FirstOrDefault();
+
+    /// <summary>The faulty leader has committed without a standby, and a failover could lose more than the configuration allows.</summary>
+    private bool MustWaitForLeader() => cluster.LastLeader is { } last && faulty.Contains(cluster[last.Node])
+        && cluster.Records.Policy?.InForce.Any(policy => policy.Count == 0) != false
+        && (cluster.Setup.IsSynchronous || cluster.Nodes.Except(faulty)
+            .All(n => n.Server.Files.Wal.End.BytesBehind(last.Lsn!.Value) > cluster.Config.Failover.DataLossLimit));
+}

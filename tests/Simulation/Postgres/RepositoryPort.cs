@@ -1,0 +1,25 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Tests.Simulation.Postgres;
+
+internal sealed class RepositoryPort(ServerAccess access, Repository repository) : IBackupRepository
+{
+    public Task<string?> ConfigureServerAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+
+    public async Task<BackupCatalog> ReadAsync(CancellationToken cancellationToken)
+    {
+        await access.Moment();
+        return repository.Catalog;
+    }
+
+    public TimelineHistory ReadLocalHistory(int timeline) => access.Server.Files.Wal.History;
+
+    public Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task BackUpAsync(BackupType type, string? requestId, Action<int> progress, CancellationToken cancellationToken) =>
+        Task.Delay(access.Server.Takes(500, 3000), access.Caller.Clock, cancellationToken);
+
+    public async Task ArchiveCurrentWalAsync(CancellationToken cancellationToken) =>
+        repository.Archive((await access.ConnectAsync(cancellationToken)).Server.Files.Wal);
+}
