@@ -15,6 +15,9 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     /// <summary>The configuration files that differ from <see cref="Config"/>, by node.</summary>
     public ImmutableDictionary<string, ClusterConfig> Overrides { get; init; } = [];
 
+    /// <summary>True when PostgreSQL has the replication timeouts of a new cluster. Otherwise the seed chooses them.</summary>
+    public bool IsNewCluster { get; init; }
+
     /// <summary>True when the product promises that an automatic failover loses no commit.</summary>
     public bool IsSynchronous => Config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection || ManualList != "";
 
@@ -33,7 +36,7 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
 
     /// <summary>The settings of a new cluster.</summary>
     public static ClusterSetup Shipped(int nodes = 3) =>
-        Of(nodes, new() { Mode = SynchronousMode.Availability }).With(LeaderConfig.OfNewCluster);
+        new(NewClusterDefaults.ApplyTo(Of(nodes, new()).Config, _ => false), "", false, 0) { IsNewCluster = true };
 
     /// <summary>Even seeds have the settings of a new cluster.</summary>
     public static ClusterSetup Choose(long seed, Dice dice)
@@ -81,7 +84,7 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
             Leader = new()
             {
                 Failsafe = dice.Chance(0.4),
-                StandbyLease = dice.Chance(0.6) ? Shipped().Config.Leader.StandbyLease : TimeSpan.Zero,
+                StandbyLease = dice.Chance(0.6) ? NewClusterDefaults.Leader.StandbyLease : TimeSpan.Zero,
             },
             Failover = new()
             {

@@ -24,8 +24,8 @@ internal sealed class SimulatedCluster
         {
             var server = _servers[node.Name] = new(world.AddHost(node.Name, setup.Drift), _servers, Ledger)
             {
-                RetryInterval = retry,
-                ReplicationTimeout = timeout,
+                RetryInterval = setup.IsNewCluster ? Ms(200) : retry,
+                ReplicationTimeout = setup.IsNewCluster ? Seconds(60) : timeout,
             };
             server.Disk.Files = DataFiles.Of(wal, new(setup.ListOf(node), node == Config.Nodes[0] ? null : Config.Nodes[0].Host));
             var pooler = Config.Poolers.FirstOrDefault(p => p.Node == node.Name);
