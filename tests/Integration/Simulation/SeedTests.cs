@@ -1,18 +1,30 @@
-using System.Globalization;
-
 namespace PgCluster.Tests.Integration.Simulation;
 
 public sealed class SeedTests
 {
+    internal const int AllSeeds = 1500;
+    internal const int SeedsPerScenario = 8;
+
+    private const int QuickSeeds = 16;
+
     [Fact]
-    public async Task Fixed_seeds_pass() => Assert.StartsWith("30 seeds, 0 failed", await Simulator.RunAsync("run", "1", "30"));
+    public Task Fixed_seeds_pass() => RunSeedsAsync(1, QuickSeeds);
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task More_fixed_seeds_pass() => Assert.StartsWith("500 seeds, 0 failed", await Simulator.RunAsync("run", "31", "500"));
+    public Task More_fixed_seeds_pass() => RunSeedsAsync(QuickSeeds + 1, AllSeeds - QuickSeeds);
 
     [Fact]
-    public async Task What_failed_once_passes() => Assert.EndsWith("scenarios, 0 failed", (await Simulator.RunAsync("regressions")).Trim());
+    public async Task Scripted_scenarios_pass() => Assert.Contains("scenarios, 0 failed", await Simulator.RunAsync("scenarios", "1"));
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task Scripted_scenarios_pass_with_more_seeds() =>
+        Assert.Contains("scenarios, 0 failed", await Simulator.RunAsync("scenarios", $"{SeedsPerScenario}"));
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task Known_faults_still_occur() => Assert.Contains(", 0 not reproduced", await Simulator.RunAsync("known"));
 
     [Fact]
     public async Task A_seed_replays_exactly()
@@ -24,9 +36,13 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task New_seeds_pass()
+    public Task New_seeds_pass() => RunSeedsAsync(Random.Shared.NextInt64(1L << 20, 1L << 50), 20000);
+
+    /// <summary>The test's output lists the seeds that show a known fault.</summary>
+    private static async Task RunSeedsAsync(long first, int count)
     {
-        var first = Random.Shared.NextInt64(1L << 20, 1L << 50).ToString(CultureInfo.InvariantCulture);
-        TestContext.Current.TestOutputHelper!.WriteLine(await Simulator.RunAsync("run", first, "20000"));
+        var output = await Simulator.RunAsync("run", $"{first}", $"{count}");
+        TestContext.Current.TestOutputHelper!.WriteLine(output);
+        Assert.Contains($"{count} seeds, 0 failed", output);
     }
 }

@@ -25,7 +25,7 @@ internal static class HostFaults
         {
             Outage = LeaseAndElection, OutageWithStandbyLease = StandbyLeaseAndElection,
         },
-        new("host-frozen", scene => scene.DuringAsync(scene.Victim.Host.Freeze, scene.Victim.Host.Thaw))
+        new("host-frozen", scene => scene.DuringAsync(scene.Victim.Host.Freeze, () => Thaw(scene.Victim)))
         {
             Outage = LeaseAndElection, OutageWithStandbyLease = Seconds(6),
         },
@@ -70,6 +70,14 @@ internal static class HostFaults
 
     /// <summary>A stalled watchdog allows a second writer. Only synchronous replication keeps that from acknowledging commits.</summary>
     private static bool NeedsStandby(ClusterSetup setup) => setup is { IsSynchronous: true, ListOnPrimaryOnly: false };
+
+    /// <summary>The watchdog was frozen too, so it may have missed its deadline.</summary>
+    private static void Thaw(Node node)
+    {
+        node.Guard.Stall();
+        node.Guard.Continue();
+        node.Host.Thaw();
+    }
 
     private static Task StallWatchdogAsync(Scene scene) => scene.DuringAsync(scene.Victim.Guard.Stall, scene.Victim.Guard.Continue);
 

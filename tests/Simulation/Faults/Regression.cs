@@ -48,12 +48,20 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             ClusterSetup.Of(
                 3, Availability with { Method = SynchronousMethod.First }, failover: new() { PrimaryCrash = CrashPolicy.Failover }),
             new("stale-list-after-a-restore-of-etcd", RestoreBeforeListChangeAsync)),
+        new(Three, new("etcd-stops-during-a-handoff", LoseEtcdDuringHandoffAsync)),
         .. DowntimeScenarios.All,
         .. SafetyScenarios.All,
     ];
 
     /// <summary>True to hold the fault to the limits of a drill.</summary>
     public bool IsDrill { get; init; }
+
+    /// <summary>The old process stops the server after it has passed on its state. The new one must not blame an operator.</summary>
+    private static async Task LoseEtcdDuringHandoffAsync(Scene scene)
+    {
+        await scene.Victim.ReloadAgentAsync();
+        await scene.WhileAsync("etcd-without-quorum", scene.HoldAsync);
+    }
 
     private static async Task CrashBeforePromotionAsync(Scene scene)
     {
