@@ -11,6 +11,9 @@ internal sealed class NodeRound(
     // standby.signal is written only once per stop, so that an operator can remove it to run pg_rewind manually.
     private bool _isMarkedDeposed;
     private bool _mayBeStopping;
+
+    // After a handoff, the previous agent process holds the lease until this one acquires it, and stops the server if it loses it.
+    private bool? _predecessorMayLead;
     private volatile bool _hasActed;
 
     /// <summary>True once a round has decided and acted.</summary>
@@ -116,7 +119,9 @@ internal sealed class NodeRound(
         // there is a primary. The same applies to a shutdown that the previous agent may have requested, which a hung server completes much
         // later.
         var isDown = status.State is NodeState.Stopped or NodeState.Crashed;
-        var wasUnattended = _mayBeStopping || (starting && node.FoundRunning == false);
+        _predecessorMayLead ??= !starting && status is { Role: NodeRole.Primary, PostmasterPid: > 0 };
+        _predecessorMayLead &= !node.Lease.IsHeld && status.Role != NodeRole.Standby;
+        var wasUnattended = _mayBeStopping || (starting && node.FoundRunning == false) || (_predecessorMayLead == true && status.Deposed);
         _mayBeStopping = (starting || _mayBeStopping)
             && status is { ShuttingDown: true } or { State: NodeState.Unknown, PostmasterPid: > 0, RefusesAgent: false };
         if (isDown && wasUnattended && job is null)
