@@ -59,6 +59,8 @@ internal sealed class Agent
     /// <summary>True if it had seen a later revision than the snapshot from which etcd was restored.</summary>
     public bool HasSeenForgottenRevision { get; private set; }
 
+    public bool StoppedServerAfterHandoff => _transferred is { Node.StoppedByAgent: false } && Supervisor.Memory.StoppedByAgent;
+
     public NodeSupervisor Supervisor { get; }
 
     public OperationHost Operations { get; }

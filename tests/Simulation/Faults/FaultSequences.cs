@@ -34,7 +34,7 @@ internal static class FaultSequences
 
     private static bool IsForcedByHand(ClusterSetup setup) =>
         setup is { IsSynchronous: true, Config.Failover.Mode: FailoverMode.Manual } && !setup.Config.Nodes.Any(n => n.NoFailover)
-        && setup.Config.Nodes.Count - 2 >= setup.Config.Synchronous.Standbys;
+        && setup.Config.Nodes.Count(n => !n.Cascades) - 2 >= setup.Config.Synchronous.Standbys;
 
     private static bool FailsOver(ClusterSetup setup) =>
         setup

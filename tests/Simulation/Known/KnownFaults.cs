@@ -29,6 +29,9 @@ internal static class KnownFaults
             new(SafetyScenarios.ProtectedPair, new("protection-lowered-by-a-suspension", LoseSuspendedAsync)),
             [Violation.UnprotectedCommit], HadTooFewInService),
         new(new(Shipped, new("failsafe-keeps-a-failed-primary", HangWithoutEtcdAsync)), [Violation.NoProgress], IsKeptByPromises),
+        new(
+            new(Shipped, new("replaced-agent-stops-the-primary", LoseEtcdAfterHandoffAsync)),
+            [Violation.NeedlessStop, Violation.NoRecovery], WasStoppedByPredecessor),
     ];
 
     /// <summary>A forced failover takes an absent leader key as proof that the primary has stopped.</summary>
@@ -98,4 +101,18 @@ internal static class KnownFaults
     private static bool IsKeptByPromises(SimulatedCluster cluster) =>
         cluster[cluster.LastLeader!.Node] is { Config.Leader.Failsafe: true, Guard.IsArmed: true, Agent: not null } leader
         && !cluster.World.Network.Connects(leader.Host, cluster.Etcd.Host) && (!leader.Server.AcceptsWrites || leader.Server.Disk.IsHung);
+
+    /// <summary>
+    /// After a handoff, the old process learns of its successor's term only from its next heartbeat. If etcd fails before that, it stops
+    /// the server, and the successor takes that stop for an operator's.
+    /// </summary>
+    private static Task LoseEtcdAfterHandoffAsync(Scene scene) => scene.SparingPrimaryAsync(async () =>
+    {
+        await scene.Victim.ReloadAgentAsync();
+        await scene.WaitAsync(Ms(500), Seconds(1));
+        await scene.WhileAsync("etcd-without-quorum", scene.HoldAsync);
+    });
+
+    private static bool WasStoppedByPredecessor(SimulatedCluster cluster) =>
+        cluster.Nodes.Any(n => n.StoppedByPredecessorAt == n.Server.Starts);
 }

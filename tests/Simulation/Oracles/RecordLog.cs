@@ -35,6 +35,9 @@ internal sealed class RecordLog
     /// <summary>True if the leader key was absent when the current leader wrote it.</summary>
     public bool LeaseWasFree { get; private set; }
 
+    /// <summary>The latest term of each node that has been the leader.</summary>
+    public Dictionary<string, string> Terms { get; } = [];
+
     public SynchronousPolicyRecord? Policy { get; private set; }
 
     public OperationDecision? Decision { get; private set; }
@@ -69,6 +72,7 @@ internal sealed class RecordLog
                 (Leader, LeaseWasFree) = (LeaderRecord.FromJson(value)?.Node, change.After?.Version == 1);
                 break;
             case StoreKeys.LastLeader when LastLeader.FromJson(value) is { } last:
+                Terms[last.Node] = last.Term;
                 Predecessor = _lastLeader?.Record.Node == last.Node ? Predecessor : _lastLeader;
                 (_lastLeader, Deposed) = last.Left is null ? ((last, _world.Now), null) : ((last, _lastLeader!.Value.At), last.Node);
                 break;
