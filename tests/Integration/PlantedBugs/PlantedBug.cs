@@ -14,7 +14,7 @@ internal sealed record PlantedBug(string Name)
     /// <summary>The scripted scenario that finds it; null if the random seeds must.</summary>
     public string? Scenario => Lines("Scenario: ").SingleOrDefault();
 
-    /// <summary>A regular expression for the simulator's failure.</summary>
+    /// <summary>A regular expression for the failure of that scenario.</summary>
     public string Failure => Lines("Failure: ").Single();
 
     /// <summary>The files that it changes, relative to the repository.</summary>

@@ -26,6 +26,14 @@ public sealed class PlantedBugTests(MutantBuild build) : IClassFixture<MutantBui
         // The last line is the summary.
         var failure = result.Output.TrimEnd().Split('\n')[^2];
         TestContext.Current.TestOutputHelper!.WriteLine(failure);
-        Assert.Matches($" failed: .*({bug.Failure})", failure);
+        if (bug.Scenario is null)
+        {
+            // Which check a random seed fails first depends on the timing. The same seed must pass without the bug.
+            await Simulator.RunAsync("run", failure.Split(' ')[1], "1");
+        }
+        else
+        {
+            Assert.Matches($" failed: .*({bug.Failure})", failure);
+        }
     }
 }

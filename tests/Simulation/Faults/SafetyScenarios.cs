@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
 
@@ -32,7 +33,6 @@ internal static class SafetyScenarios
         Drill("old-standby-disk-and-primary-lost", Shipped),
         Drill("old-disk-started-at-boot", OnlyTtl),
         Drill("agent-frozen", OnlyTtl),
-        Drill("agent-and-watchdog-stalled", Shipped),
         Drill("server-hangs", Shipped),
         Drill("cut-from-etcd", Shipped),
         Drill("leader-without-etcd-loses-its-standbys", OnlyFailsafe),
@@ -50,6 +50,10 @@ internal static class SafetyScenarios
         Drill("backup-restored", Shipped.WithBackups()),
         new(Shipped, new("client-killed-during-a-change-of-settings", KillRolloutAsync)),
         new(Shipped, new("client-killed-while-the-poolers-are-paused", KillDuringPauseAsync)),
+        new(Shipped, new("command-after-the-lock-has-expired", CommandWithoutLockAsync)),
+        new(Shipped, new("winner-stalls-before-it-acquires-the-lease", StallWinnerAsync)),
+        new(Shipped, new("voter-stalls-while-the-old-primary-runs", StallVoterAsync)),
+        new(Shipped.WithBackups(), new("restoring-node-lost-after-the-decision", LoseRestoringNodeAsync)),
         new(Restarting, new("primary-reboots-with-an-old-disk", RebootWithOldDiskAsync) { DestroysState = true }),
         new(OnlyTtl, new("failover-forced-while-the-lease-is-held", scene => NetworkFaults.CutOffAsync(
             scene with { HoldAsync = () => scene.Cluster.Operator.FailOverAsync(new() { Force = true, AllowDataLoss = true }) },
@@ -84,5 +88,57 @@ internal static class SafetyScenarios
             scene.Victim.Server.Disk.Files = old;
             await scene.WaitAsync(Seconds(1), Seconds(2));
         });
+    }
+
+    private static Task CommandWithoutLockAsync(Scene scene) => scene.SparingPrimaryAsync(() => scene.Cluster.Operator.RunAsync(
+        async (scope, _) =>
+        {
+            await scope.Peers.Node(scene.Victim.Name).RestartServerAsync(new("stale", $"{scope.Config.Etcd.PrimaryKey}/1", 1), default);
+            return true;
+        }));
+
+    /// <summary>The winner's disk hangs at its first step after the vote, until the old primary has started again.</summary>
+    private static async Task StallWinnerAsync(Scene scene)
+    {
+        List<Disk> hung = [];
+        scene.World.Milestone += HangIfDetached;
+        scene.Victim.Server.Kill("by the fault");
+        await scene.UntilAsync(() => scene.Cluster.Primary is not null);
+        scene.World.Milestone -= HangIfDetached;
+        hung.ForEach(disk => disk.Continue());
+
+        void HangIfDetached(Host host)
+        {
+            if (scene.Others.FirstOrDefault(n => n.Host == host)?.Server is { Files.Configuration.Upstream: null, Disk: var disk })
+            {
+                disk.Hang();
+                hung.Add(disk);
+            }
+        }
+    }
+
+    /// <summary>Nothing stops the old primary or repoints the other standby, so only the votes keep the two from committing.</summary>
+    private static Task StallVoterAsync(Scene scene) => scene.WhileAsync("agent-and-watchdog-stalled", async () =>
+    {
+        var elected = new TaskCompletionSource<string>();
+        scene.Cluster.Etcd.Changed += _ =>
+        {
+            if (scene.Cluster.Records.Leader is { } leader && leader != scene.Victim.Name)
+            {
+                elected.TrySetResult(leader);
+            }
+        };
+        scene.World.Outside.Post(Seconds(30), () => elected.TrySetException(new TimeoutException("no standby was elected")));
+        var winner = await elected.Task;
+        await (scene with { Victim = scene.Others.First(n => n.Name != winner) })
+            .WhileAsync("agent-frozen", async () => await scene.WaitAsync(Seconds(3), Seconds(4)));
+    });
+
+    private static async Task LoseRestoringNodeAsync(Scene scene)
+    {
+        var restore = scene.Cluster.Operator.RestoreAsync(scene.Cluster.Ledger.Latest!.Start);
+        await scene.UntilAsync(() => scene.Cluster.Etcd.Get(StoreKeys.Restore) is not null);
+        await HostFaults.WhileOffAsync(scene.Victim, scene.HoldAsync);
+        await restore;
     }
 }

@@ -36,7 +36,7 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
         }
 
         var (wal, restored) = (primary.Files.Wal, cluster.Records.Restore?.Timeline);
-        if (wal.Timeline < restored && _opened?.Wal.Timeline >= restored)
+        if (Math.Max(wal.Timeline, _opened?.Wal.Timeline ?? 0) >= restored && !wal.Contains(cluster.Repository.LastRestored!))
         {
             cluster.World.Fail($"{primary.Name} accepts writes with data from before the restore");
         }

@@ -17,6 +17,9 @@ internal sealed class Repository(WalRecord first)
         Histories = [.. _timelines.Values.Select(wal => wal.History)],
     };
 
+    /// <summary>The end of the latest copy that was prepared to replace the cluster.</summary>
+    public WalRecord? LastRestored { get; set; }
+
     public WalRecord WalOf(int timeline) => _timelines[timeline];
 
     public void Archive(WalRecord wal) => _timelines[wal.Timeline] = wal;

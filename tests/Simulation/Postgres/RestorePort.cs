@@ -15,7 +15,7 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
         Disk.RestoredCopy = null;
         await Task.Delay(access.Server.Takes(200, 3000), access.Caller.Clock, cancellationToken);
         var archived = repository.WalOf(choice.Range.Timeline);
-        return new Copy(access, choice.Backup.Label, archived.UpTo(order.Lsn ?? archived.End));
+        return new Copy(access, repository, choice.Backup.Label, archived.UpTo(order.Lsn ?? archived.End));
     }
 
     public async Task RemoveCopyAsync(CancellationToken cancellationToken)
@@ -40,7 +40,7 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
 
     public IReadOnlyList<string> RemoveReplaced() => [];
 
-    private sealed class Copy(ServerAccess access, string label, WalRecord wal) : IRestoredCopy
+    private sealed class Copy(ServerAccess access, Repository repository, string label, WalRecord wal) : IRestoredCopy
     {
         private WalRecord _wal = wal;
         private bool _isKept;
@@ -59,7 +59,7 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
         {
             await access.BeginAsync("prepare the restored copy", cancellationToken);
             await access.Server.Disk.WriteAsync(access.Caller);
-            access.Server.Disk.RestoredCopy = _wal.AddCheckpoint();
+            access.Server.Disk.RestoredCopy = repository.LastRestored = _wal.AddCheckpoint();
             return (_wal.Timeline, DataFiles.SystemIdentifier);
         }
 
