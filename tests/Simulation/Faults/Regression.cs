@@ -49,6 +49,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
                 3, Availability with { Method = SynchronousMethod.First }, failover: new() { PrimaryCrash = CrashPolicy.Failover }),
             new("stale-list-after-a-restore-of-etcd", RestoreBeforeListChangeAsync)),
         new(Three, new("etcd-stops-during-a-handoff", LoseEtcdDuringHandoffAsync)),
+        new(Three, new("primary-restarted-by-a-late-rollback", RollBackLateAsync)),
         .. DowntimeScenarios.All,
         .. SafetyScenarios.All,
     ];
@@ -61,6 +62,16 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
     {
         await scene.Victim.ReloadAgentAsync();
         await scene.WhileAsync("etcd-without-quorum", scene.HoldAsync);
+    }
+
+    /// <summary>The observers report the primary as unhealthy while the failover has it stopped, and for a moment afterwards.</summary>
+    private static async Task RollBackLateAsync(Scene scene)
+    {
+        var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
+        await scene.UntilAsync(() => scene.Cluster.Primary is null);
+        await (scene with { Victim = scene.Cluster["pg2"] })
+            .WhileAsync("replay-paused", () => scene.UntilAsync(() => scene.Cluster.Primary is not null));
+        await scene.SparingPrimaryAsync(() => failover);
     }
 
     private static async Task CrashBeforePromotionAsync(Scene scene)

@@ -1,6 +1,7 @@
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Faults;
 using PgCluster.Tests.Simulation.Oracles;
+using PgCluster.Tests.Simulation.Postgres;
 
 namespace PgCluster.Tests.Simulation.Known;
 
@@ -32,6 +33,9 @@ internal static class KnownFaults
         new(
             new(Shipped, new("replaced-agent-stops-the-primary", LoseEtcdAfterHandoffAsync)),
             [Violation.NeedlessStop, Violation.NoRecovery], WasStoppedByPredecessor),
+        new(
+            new(ClusterSetup.Shipped(2), new("forced-failover-refuses-the-last-leader", RevertNewPrimaryAsync) { DestroysState = true }),
+            [Violation.NoRecovery], IsLastLeaderTheOnlyStandby),
     ];
 
     /// <summary>A forced failover takes an absent leader key as proof that the primary has stopped.</summary>
@@ -115,4 +119,22 @@ internal static class KnownFaults
 
     private static bool WasStoppedByPredecessor(SimulatedCluster cluster) =>
         cluster.Nodes.Any(n => n.StoppedByPredecessorAt == n.Server.Starts);
+
+    /// <summary>Even with -AllowDataLoss, the published primary is no candidate, although its disk is that of a standby again.</summary>
+    private static async Task RevertNewPrimaryAsync(Scene scene)
+    {
+        var next = scene.Cluster["pg2"];
+        var old = next.Server.Files with { };
+        await scene.WaitAsync(Seconds(3), Seconds(5));
+        await HostFaults.WhileOffAsync(scene.Victim, async () =>
+        {
+            await scene.WaitAsync(Seconds(5), Seconds(6));
+            await HostFaults.WhileOffAsync(next, () => Task.FromResult(next.Server.Disk.Files = old));
+        });
+    }
+
+    private static bool IsLastLeaderTheOnlyStandby(SimulatedCluster cluster) =>
+        cluster is { HasLostState: true, Primary: null } && cluster.Operator.Forced.Values.Any(request => request.AllowDataLoss)
+        && cluster.Nodes.Where(n => n.Server.Disk.Files is { Signal: Signal.Standby, IsHalfRewound: false }).ToList() is [var only]
+        && only.Name == cluster.Etcd.Get(cluster.Config.Etcd.PrimaryKey)?.Value;
 }

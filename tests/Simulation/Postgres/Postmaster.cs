@@ -114,7 +114,7 @@ internal sealed class Postmaster
 
             // Crash recovery that is interrupted has to be repeated.
             Files.IsShutDown |= before == Phase.Primary || Files.Signal != Signal.None;
-            ExitWhenSent();
+            ExitWhenSent(before == Phase.Primary);
         }));
     });
 
@@ -177,16 +177,16 @@ internal sealed class Postmaster
         Senders.Send();
     }
 
-    private void ExitWhenSent()
+    private void ExitWhenSent(bool wasPrimary)
     {
-        if (Senders.HaveSentAll)
+        if (!wasPrimary || Senders.HaveSentAll)
         {
             Server.Say($"stopped at {Files.Wal}");
             Process.Kill();
         }
         else
         {
-            Later(Ms(20), ExitWhenSent);
+            Later(Ms(20), () => ExitWhenSent(wasPrimary));
         }
     }
 

@@ -11,7 +11,7 @@ internal sealed class WalSenders(Postmaster postmaster)
     private readonly Queue<(WalRecord Commit, Action<bool> Done)> _waiting = new();
     private (string Text, SynchronousList List) _parsed = ("", SynchronousList.None);
 
-    public bool HaveSentAll => _links.TrueForAll(link => link.Flushed >= Wal.End) || postmaster.Server.Files.Signal != Signal.None;
+    public bool HaveSentAll => _links.TrueForAll(link => link.Flushed >= Wal.End);
 
     private WalRecord Wal => postmaster.Server.Files.Wal;
 
