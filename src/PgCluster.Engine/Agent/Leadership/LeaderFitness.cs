@@ -12,6 +12,7 @@ internal sealed class LeaderFitness(NodeContext node)
     private const int MaxDoublings = 10;
 
     private long? _servingSince;
+    private int _postmaster;
     private long? _silentSince;
     private WalPosition? _standbyPosition;
 
@@ -27,6 +28,9 @@ internal sealed class LeaderFitness(NodeContext node)
         var healthy = node.IsHealthy(node.Self.Name);
         var serves = node.Lease.IsHeld && server is { Role: NodeRole.Primary, State: NodeState.Running };
         var deadline = node.Lease.IsHeld ? StepDownRule.Deadline(server, node.Config) : null;
+
+        // No round gets here while an operation has the server stopped, so only the process id shows that it was restarted.
+        (_servingSince, _postmaster) = (server.PostmasterPid == _postmaster ? _servingSince : null, server.PostmasterPid);
         _servingSince = serves ? _servingSince ?? node.Time.GetTimestamp() : null;
         _silentSince = deadline is not null ? _silentSince ?? node.Time.GetTimestamp() : null;
         _stepAsides = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _stepAsides;
