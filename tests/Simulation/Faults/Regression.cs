@@ -50,6 +50,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             new("stale-list-after-a-restore-of-etcd", RestoreBeforeListChangeAsync)),
         new(Three, new("etcd-stops-during-a-handoff", LoseEtcdDuringHandoffAsync)),
         new(Three, new("primary-restarted-by-a-late-rollback", RollBackLateAsync)),
+        new(Three, new("automatic-failover-turned-off-by-a-reload", ReloadIntoManualModeAsync)),
         .. DowntimeScenarios.All,
         .. SafetyScenarios.All,
     ];
@@ -73,6 +74,15 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             .WhileAsync("replay-paused", () => scene.UntilAsync(() => scene.Cluster.Primary is not null));
         await scene.SparingPrimaryAsync(() => failover);
     }
+
+    /// <summary>The old process can arm the watchdog once more after its successor has disarmed it.</summary>
+    private static Task ReloadIntoManualModeAsync(Scene scene) => scene.SparingPrimaryAsync(async () =>
+    {
+        await scene.WaitAsync(Seconds(1), Seconds(3));
+        scene.Victim.Configs.Add(scene.Victim.Config with { Failover = new() { Mode = FailoverMode.Manual } });
+        await scene.Victim.ReloadAgentAsync();
+        await scene.WaitAsync(Seconds(3), Seconds(4));
+    });
 
     private static async Task CrashBeforePromotionAsync(Scene scene)
     {

@@ -241,7 +241,9 @@ internal sealed partial class LeaderLease(
         {
             var wasGuarded = hold.IsGuarded;
             hold.IsGuarded = commit.Succeeded ? !hold.Progress.Unguarded : wasGuarded || Enforced;
-            if (wasGuarded && !hold.IsGuarded)
+
+            // After a handoff, the previous agent process may have armed the watchdog once more.
+            if (!hold.IsGuarded && (wasGuarded || (commit.Succeeded && guard.IsArmed)))
             {
                 guard.Disarm();
             }
