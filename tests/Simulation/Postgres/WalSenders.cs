@@ -74,7 +74,8 @@ internal sealed class WalSenders(Postmaster postmaster)
     {
         while (_waiting.TryPeek(out var next) && IsConfirmed(next.Commit))
         {
-            postmaster.Server.Observer?.Acknowledged(postmaster.Server, _waiting.Dequeue().Commit);
+            _waiting.Dequeue();
+            postmaster.Server.Observer?.Acknowledged(postmaster.Server, next.Commit);
             next.Done(true);
         }
     }
