@@ -30,7 +30,11 @@ internal static class HostFaults
             Outage = LeaseAndElection, OutageWithStandbyLease = Seconds(6),
         },
         new("agent-killed", scene => scene.DuringAsync(() => scene.Victim.Agent?.Process.Kill(), scene.Victim.StartAgent)),
-        new("agent-restarted", RestartAgentAsync) { Outage = Seconds(3), SparesPrimary = _ => true },
+        new("agent-restarted", RestartAgentAsync)
+        {
+            // A standby lease can be revoked while the new agent still probes the frozen server.
+            Outage = Seconds(3), SparesPrimary = setup => setup.Config.Leader.StandbyLease == TimeSpan.Zero,
+        },
 
         // The safety margins must absorb this much in addition to the drift of the clocks.
         new("watchdog-late", scene => scene.DuringAsync(
