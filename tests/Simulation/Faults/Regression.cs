@@ -48,8 +48,41 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
             ClusterSetup.Of(
                 3, Availability with { Method = SynchronousMethod.First }, failover: new() { PrimaryCrash = CrashPolicy.Failover }),
             new("stale-list-after-a-restore-of-etcd", RestoreBeforeListChangeAsync)),
+        new(Three, new("etcd-stops-during-a-handoff", LoseEtcdDuringHandoffAsync)),
+        new(Three, new("primary-restarted-by-a-late-rollback", RollBackLateAsync)),
+        new(Three, new("automatic-failover-turned-off-by-a-reload", ReloadIntoManualModeAsync)),
         .. DowntimeScenarios.All,
+        .. SafetyScenarios.All,
     ];
+
+    /// <summary>True to hold the fault to the limits of a drill.</summary>
+    public bool IsDrill { get; init; }
+
+    /// <summary>The old process stops the server after it has passed on its state. The new one must not blame an operator.</summary>
+    private static async Task LoseEtcdDuringHandoffAsync(Scene scene)
+    {
+        await scene.Victim.ReloadAgentAsync();
+        await scene.WhileAsync("etcd-without-quorum", scene.HoldAsync);
+    }
+
+    /// <summary>The observers report the primary as unhealthy while the failover has it stopped, and for a moment afterwards.</summary>
+    private static async Task RollBackLateAsync(Scene scene)
+    {
+        var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
+        await scene.UntilAsync(() => scene.Cluster.Primary is null);
+        await (scene with { Victim = scene.Cluster["pg2"] })
+            .WhileAsync("replay-paused", () => scene.UntilAsync(() => scene.Cluster.Primary is not null));
+        await scene.SparingPrimaryAsync(() => failover);
+    }
+
+    /// <summary>The old process can arm the watchdog once more after its successor has disarmed it.</summary>
+    private static Task ReloadIntoManualModeAsync(Scene scene) => scene.SparingPrimaryAsync(async () =>
+    {
+        await scene.WaitAsync(Seconds(1), Seconds(3));
+        scene.Victim.Configs.Add(scene.Victim.Config with { Failover = new() { Mode = FailoverMode.Manual } });
+        await scene.Victim.ReloadAgentAsync();
+        await scene.WaitAsync(Seconds(3), Seconds(4));
+    });
 
     private static async Task CrashBeforePromotionAsync(Scene scene)
     {
@@ -254,7 +287,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
     }
 
     /// <summary>etcd forgets a failover, and only the old primary is left to notice.</summary>
-    private static Task RestoreBeforeFailoverAsync(Scene scene)
+    public static Task RestoreBeforeFailoverAsync(Scene scene)
     {
         var restore = scene.Cluster.Etcd.TakeSnapshot();
         return NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, async () =>

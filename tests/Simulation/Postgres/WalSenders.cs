@@ -11,7 +11,7 @@ internal sealed class WalSenders(Postmaster postmaster)
     private readonly Queue<(WalRecord Commit, Action<bool> Done)> _waiting = new();
     private (string Text, SynchronousList List) _parsed = ("", SynchronousList.None);
 
-    public bool HaveSentAll => _links.TrueForAll(link => link.Flushed >= Wal.End) || postmaster.Server.Files.Signal != Signal.None;
+    public bool HaveSentAll => _links.TrueForAll(link => link.Flushed >= Wal.End);
 
     private WalRecord Wal => postmaster.Server.Files.Wal;
 
@@ -42,7 +42,8 @@ internal sealed class WalSenders(Postmaster postmaster)
     public void Send()
     {
         var wal = Wal;
-        _links.ForEach(link => link.ToReceiver(() => link.Receiver.Receiver.Receive(link, wal)));
+        _links.ForEach(link => postmaster.Later(
+            link.Receiver.Server.Lag, () => link.ToReceiver(() => link.Receiver.Receiver.Receive(link, wal))));
     }
 
     public void Confirm(ReplicationLink link, Lsn flushed, Lsn replayed)
@@ -73,7 +74,8 @@ internal sealed class WalSenders(Postmaster postmaster)
     {
         while (_waiting.TryPeek(out var next) && IsConfirmed(next.Commit))
         {
-            postmaster.Server.Observer.Acknowledged(postmaster.Server, _waiting.Dequeue().Commit);
+            _waiting.Dequeue();
+            postmaster.Server.Observer?.Acknowledged(postmaster.Server, next.Commit);
             next.Done(true);
         }
     }
