@@ -122,7 +122,7 @@ static class TestAreas
     };
 
     /// <summary>The folders of tests/Integration that start no agent, and so need not wait for its compiler.</summary>
-    public static IReadOnlyList<string> WithoutAgent { get; } = ["Etcd", "Grpc", "Handoff", "Postgres", "Simulation"];
+    public static IReadOnlyList<string> WithoutAgent { get; } = ["Etcd", "Grpc", "Handoff", "PlantedBugs", "Postgres", "Simulation"];
 
     /// <summary>The same of a Pester file.</summary>
     public static bool IsWithoutAgent(string file) => Path.GetFileName(file).Split('.')[0] is "AsyncCmdlet" or "Conventions" or "Help";

@@ -41,7 +41,7 @@ internal static class PlaygroundFiles
         "# Keep shared memory segments in the data directory, so that a killed server leaves none in /dev/shm.",
         "dynamic_shared_memory_type = mmap"]);
 
-    internal static string SynchronousSetting(PlaygroundState state, PlaygroundState.Server server) =>
+    private static string SynchronousSetting(PlaygroundState state, PlaygroundState.Server server) =>
         $"synchronous_standby_names = '{QuoteConf(SynchronousStandbys(state, server.Name))}'";
 
     /// <summary>

@@ -288,7 +288,9 @@ internal sealed class PlaygroundManager
         if (mode != SynchronousMode.Manual)
         {
             // The leader would write this list only after the standbys have streamed for several seconds.
-            run.Write(Path.Combine(origin, ServerSettings.FileName), PlaygroundFiles.SynchronousSetting(run.State, run.Primary) + "\n");
+            await using var primary = ReadyCheck.Open(run, run.Primary);
+            await primary.Settings.SetSynchronousStandbysAsync(
+                PlaygroundFiles.SynchronousStandbys(run.State, run.Primary.Name), cancellationToken);
         }
 
         async Task MakeAsync(PlaygroundState.Server server)

@@ -5,7 +5,9 @@ BeforeAll {
     $path = Get-PackedModule
     Import-Module $path
     $name = "pester$PID"
-    $playground = New-PgPlayground $name
+
+    # These tests cover the refusals and warnings of a cluster whose operator maintains synchronous_standby_names.
+    $playground = New-PgPlayground $name -Setting @{ 'synchronous.mode' = 'manual' }
     $session = $playground | Connect-PgCluster
 
     function Wait-Calm {

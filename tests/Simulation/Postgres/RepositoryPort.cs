@@ -17,8 +17,11 @@ internal sealed class RepositoryPort(ServerAccess access, Repository repository)
 
     public Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public Task BackUpAsync(BackupType type, string? requestId, Action<int> progress, CancellationToken cancellationToken) =>
+    public Task BackUpAsync(BackupType type, string? requestId, bool isExtra, Action<int> progress, CancellationToken cancellationToken) =>
         Task.Delay(access.Server.Takes(500, 3000), access.Caller.Clock, cancellationToken);
+
+    // The simulated repository keeps every backup.
+    public Task ExpireAsync(int fullBackups, CancellationToken cancellationToken) => Task.CompletedTask;
 
     public async Task ArchiveCurrentWalAsync(CancellationToken cancellationToken) =>
         repository.Archive((await access.ConnectAsync(cancellationToken)).Server.Files.Wal);

@@ -40,6 +40,8 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
 
     public IReadOnlyList<string> RemoveReplaced() => [];
 
+    public bool? HasReplaced() => false;
+
     private sealed class Copy(ServerAccess access, Repository repository, string label, WalRecord wal) : IRestoredCopy
     {
         private WalRecord _wal = wal;
