@@ -136,9 +136,12 @@ static class TestAreas
             : throw new BuildException($"{file} has no area: add '{name}' to build/TestAreas.cs");
     }
 
+    /// <summary>All areas there are.</summary>
+    public static IReadOnlyCollection<string> All(string tests) => In(tests, "Unit", "Integration");
+
     /// <summary>The areas of these test projects and of the Pester files.</summary>
     /// <param name="tests">The folder tests/.</param>
-    public static IReadOnlyCollection<string> All(string tests, params string[] projects) =>
+    public static IReadOnlyCollection<string> In(string tests, params string[] projects) =>
     [
         .. projects.SelectMany(p => Directory.EnumerateDirectories(Path.Combine(tests, p)))
             .Select(d => Path.GetFileName(d)!)

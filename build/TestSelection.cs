@@ -44,7 +44,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     public static async Task<TestSelection> ParseAsync(
         IReadOnlyList<string> words, Repository repository, TextWriter log, CancellationToken cancellationToken)
     {
-        var areas = TestAreas.All(repository.Path("tests"), "Unit", "Integration");
+        var areas = TestAreas.All(repository.Path("tests"));
         switch (words)
         {
             case ["--servers", _, "--all", _, ..]:
@@ -54,7 +54,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
             case []:
                 return new TestSelection(TestDepth.Quick, []);
             case ["--all", ..]:
-                var parts = TestPart.Select([.. words.Skip(1)], TestAreas.All(repository.Path("tests"), "Integration"));
+                var parts = TestPart.Select([.. words.Skip(1)], TestAreas.In(repository.Path("tests"), "Integration"));
                 return new TestSelection(TestDepth.All, []) { Parts = parts };
             case ["--soak"]:
                 return new TestSelection(TestDepth.Soak, []);
