@@ -24,6 +24,7 @@ sealed record TestPart(string Name, params string[] Areas)
         ShortLeases,
         new("topology", "Membership", "Roles", "Topology"),
         new("backups", "Backups"),
+        new("restores", "Restores"),
         new("settings", "Access", "Settings"),
         new("monitoring", "Health", "Logs", "Notifications", "Pictures"),
         new("moves", "Switchover"),
@@ -32,6 +33,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("module", "Commands", "Maintenance", "Module"),
         new("install", "Install"),
         new("hosts", "Hosts"),
+        new("existing-hosts", "ExistingHosts"),
         new("pacemaker", "Pacemaker"),
         Bench,
     ];

@@ -104,7 +104,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
             ? null
             : [
                 .. queries.SelectMany(q => (string[])["-filter", q]),
-                .. ShortLeases ? ["-parallel", "none"] : Array.Empty<string>(),
+                .. ShortLeases ? ["-parallelMode", "none"] : Array.Empty<string>(),
                 .. Depth == TestDepth.Soak ? ["-explicit", "on"] : Array.Empty<string>()
             ];
     }

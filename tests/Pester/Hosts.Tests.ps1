@@ -3,22 +3,11 @@
 BeforeDiscovery {
     . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
     $possible = Test-Bed
-    $previousRelease = 'd8fa9a2'
-    $hasHistory = [bool](git -C $PSScriptRoot rev-parse --quiet --verify "$previousRelease^{commit}")
 }
 
 BeforeAll {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
-
-    # The clients of the pooler on the host that is worked on may have errors.
-    function Assert-Undisturbed($Run) {
-        $because = ($Run.History + $Run.Journal) -join "`n"
-        $Run.Clients.Count | Should -Be 3
-        $Run.Clients.Lost | Should -Be 0, 0, 0 -Because $because
-        ($Run.Clients | Where-Object Name -NE $Run.Host).Errors | Should -BeNullOrEmpty -Because $because
-        $Run.History + $Run.Journal -match '^takeover |Rewind|base backup' | Should -BeNullOrEmpty
-    }
 }
 
 Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
@@ -114,82 +103,5 @@ Describe 'New-PgCluster that is killed in each step' -Tag Cluster -Skip:(-not $p
 
     It 'refuses other arguments for the same folder' {
         $seen.OtherArguments | Should -BeLike 'SameCluster:*'
-    }
-}
-
-Describe "Debian's instances with their data on another disk" -Tag Cluster -Skip:(-not $possible) {
-    BeforeAll { $seen = Invoke-Scenario Adoption }
-
-    It 'are refused without -Adopt, and with a database that they lack' {
-        $seen.WithoutAdopt | Should -BeLike 'HostUnused: on pg01, the PostgreSQL instance 15/main exists*-Adopt*'
-        $seen.OtherDatabase | Should -BeLike 'Database: pg01 has no database typo*'
-    }
-
-    It 'are adopted without a restart' {
-        $seen.NoRestart | Should -BeTrue
-        @($seen.Problems) -match ' Failed: ' | Should -BeNullOrEmpty
-    }
-
-    It 'are neither stopped nor started by apt' {
-        Assert-Undisturbed $seen.Reinstalled
-        $seen.KeptServer | Should -BeTrue
-    }
-
-    It 'fail over, get a fourth node, and survive a reboot of every host' {
-        $seen.FailedOver | Should -Be pg01
-        $seen.Added | Should -Be Succeeded
-        $seen.Reboots.WasPrimary | Should -Be $true, $true, $true, $true
-        $seen.Reboots | ForEach-Object { Assert-Undisturbed $_ }
-        $seen.Nodes | Should -Be pg01, pg02, pg03, pg04
-    }
-
-    It 'get settings and pg_hba.conf rules in their configuration directory, and so does the fourth node' {
-        $seen.Access | Should -Be Succeeded
-        Assert-Undisturbed $seen.Changed
-        $seen.Values | Should -Be (@('150 /etc/postgresql/15/main/pgcluster.conf') * 4)
-        $seen.Drift | Should -BeNullOrEmpty
-    }
-}
-
-Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster -Skip:(-not ($possible -and $hasHistory)) -ForEach @{ Release = $previousRelease } {
-    BeforeAll {
-        $env:PREVIOUS_RELEASE, $env:PREVIOUS_PACKAGE = $release, "$Repository/artifacts/tools/released-$release/pgcluster_0.0.1_previous.deb"
-        $output = bash "$PSScriptRoot/Hosts/previous-package.sh" $release $env:PREVIOUS_PACKAGE 2>&1
-        if ($LASTEXITCODE) { throw ($output | Out-String) }
-        $env:BED_OPTIONS = "--bind-ro=$(Split-Path (readlink -f (Get-Command dotnet).Source)):/opt/dotnet"
-        $seen = Invoke-Scenario PreviousGuide
-    }
-
-    AfterAll { $env:PREVIOUS_RELEASE = $env:PREVIOUS_PACKAGE = $env:BED_OPTIONS = $null }
-
-    It 'get the new package under clients, and keep their JSON logs' {
-        Assert-Undisturbed $seen.Upgraded
-        $seen.KeptServers | Should -BeTrue
-        $seen.Programs | Select-Object -Unique | Should -Be /usr/lib/pgcluster/pgcluster
-        ($seen.Journal | ConvertFrom-Json).Message | Should -Not -BeNullOrEmpty
-    }
-
-    It "hand over at a reboot of the primary's host" {
-        Assert-Undisturbed $seen.Reboots[0]
-    }
-
-    It 'keep their settings through pgcluster host setup' {
-        Assert-Undisturbed $seen.SetUp
-        $seen.SettingsKept | Should -BeTrue
-    }
-}
-
-Describe 'The pages about backups and restores' -Tag Cluster -Skip:(-not $possible) {
-    BeforeAll { $seen = Invoke-Scenario Backups }
-
-    It 'lead from no backups to a proven restore' {
-        $seen.Proven | Should -Match 'passed$'
-        $seen.Problems | Should -BeNullOrEmpty
-    }
-
-    It 'bring a dropped table back, and leave nothing behind' {
-        $seen.Rows | Should -Be 100
-        $seen.Left | Should -BeNullOrEmpty
-        $seen.Finally | Should -BeNullOrEmpty
     }
 }

@@ -226,13 +226,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     private async Task UntilStreamingAsync(UpstreamAddress upstream, int timeline, CancellationToken cancellationToken)
     {
-        var wanted = NodeContext.TextOf(upstream);
         while (true)
         {
             _node.Status = await _node.Server.ProbeAsync(cancellationToken);
-            if (_node.Status.IsReplayingDelayed
-                || (_node.Status is { State: NodeState.Running, Role: NodeRole.Standby } && _node.Status.UpstreamAddress == wanted
-                    && _node.Status.Timeline >= timeline))
+            if (_node.Status.IsReplayingDelayed || CascadeRule.Follows(_node.Config, Name, _node.Status, upstream.Name, timeline))
             {
                 _node.Wake();
                 return;

@@ -141,7 +141,12 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             new BackupLoop(_node, _recovery).RunAsync(token),
         ];
         var watching = Task.WhenAll(loops.Select(loop => LogFailureAsync(loop, token)));
-        await (_rounds = RunRoundsAsync(token));
+
+        // Assigned before the first round, because rounds can complete synchronously while another thread disposes the agent.
+        var rounds = new TaskCompletionSource<Task>();
+        _rounds = rounds.Task.Unwrap();
+        rounds.SetResult(RunRoundsAsync(token));
+        await _rounds;
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _node.Jobs.CancelAsync(AgentStops);

@@ -46,6 +46,7 @@ public class BackupLab : ClusterLab
 
     protected override int Nodes => _nodes;
 
+    // The lock of a killed client expires soon, probes compete with backups for processors, and only the test starts backups.
     protected override Dictionary<string, string> Settings => new((Options ?? []).UnionBy(
         new Dictionary<string, string>
         {

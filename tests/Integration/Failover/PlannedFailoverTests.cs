@@ -12,7 +12,8 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Theory]
-    [InlineData(5)]
+    [InlineData(2)]
+    [InlineData(5, Traits = ["Run", "all"])]
     [InlineData(20, Traits = ["Run", "soak"])]
     public async Task Failovers_under_sixteen_writers_go_unnoticed(int failovers)
     {

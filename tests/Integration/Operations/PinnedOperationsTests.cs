@@ -173,7 +173,6 @@ public sealed class PinnedOperationsTests
     {
         protected override Dictionary<string, string> Settings => new(base.Settings)
         {
-            ["synchronous.mode"] = "availability",
             ["roles.voters"] = "4",
             ["etcd.timeout"] = "8s",
             ["failover.lock_timeout"] = "20s",

@@ -34,6 +34,29 @@ public sealed class WalArchiveTests : IAsyncDisposable
         Assert.Null((await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap);
     }
 
+    [Fact]
+    public async Task An_archived_segment_without_a_mark_is_not_queued_after_the_promotion()
+    {
+        await StartAsync("on");
+        var archived = await SwitchAsync("pg01");
+        await UntilArchivedAsync("pg01");
+        await _lab.QueryAsync("pg01", "CREATE TABLE next_segment ()");
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM pg_class");
+        await LearnAsync();
+        var data = _lab.Options("pg02").DataDirectory;
+        File.Delete(Path.Combine(data, "pg_wal", "archive_status", archived + ".done"));
+
+        await FailOverAsync();
+        await _lab.QueryAsync("pg02", "ALTER SYSTEM SET wal_keep_size = 0");
+        await _lab.QueryAsync("pg02", "SELECT pg_reload_conf()");
+        await Poll.UntilAsync("a checkpoint has removed the segment", async () =>
+        {
+            await _lab.QueryAsync("pg02", "CHECKPOINT");
+            Assert.DoesNotContain(archived, ArchiveQueue.Waiting(data));
+            return !File.Exists(Path.Combine(data, "pg_wal", archived));
+        });
+    }
+
     [Theory]
     [Trait("Run", "all")]
     [InlineData(false, false)]

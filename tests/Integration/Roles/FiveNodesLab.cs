@@ -10,7 +10,6 @@ public sealed class FiveNodesLab : ClusterLab
     // None of these tests is about time, and a busy machine is slow.
     protected override Dictionary<string, string> Settings => new()
     {
-        ["synchronous.mode"] = "availability",
         ["etcd.timeout"] = "8s",
         ["failover.lock_timeout"] = "20s",
         ["failover.follow_timeout"] = "1m",

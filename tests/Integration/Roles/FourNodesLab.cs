@@ -12,7 +12,6 @@ public sealed class FourNodesLab : ClusterLab
 
     protected override Dictionary<string, string> Settings => new()
     {
-        ["synchronous.mode"] = "availability",
         ["roles.adjustment_interval"] = "1h",
         ["roles.hook"] = "tee," + HookFile,
         ["etcd.timeout"] = "8s",

@@ -17,7 +17,6 @@ public sealed class GrowingLab : ClusterLab
     // None of these tests is about time, and a busy machine is slow.
     protected override Dictionary<string, string> Settings => new()
     {
-        ["synchronous.mode"] = "availability",
         ["roles.adjustment_interval"] = "1h",
         ["etcd.timeout"] = "8s",
         ["leader.ttl"] = "2m",

@@ -7,7 +7,6 @@ public sealed class HandoverOnStopLab : ClusterLab
 {
     protected override Dictionary<string, string> Settings => new()
     {
-        ["synchronous.mode"] = "availability",
         ["agent.handover_on_stop"] = "true",
 
         // An agent that ended only when a pause of its own were over would not end in time.

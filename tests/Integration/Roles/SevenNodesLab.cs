@@ -11,7 +11,6 @@ public sealed class SevenNodesLab : ClusterLab
 
     protected override Dictionary<string, string> Settings => new()
     {
-        ["synchronous.mode"] = "availability",
         ["roles.adjustment_interval"] = "3s",
         ["agent.handover_on_stop"] = "true",
         ["etcd.timeout"] = "8s",

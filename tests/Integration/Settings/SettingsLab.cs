@@ -83,4 +83,4 @@ public sealed class SettingsLab : ClusterLab
 }
 
 [CollectionDefinition]
-public sealed class SettingsCluster : ICollectionFixture<SettingsLab>;
+public sealed class SettingsCluster : ICollectionFixture<SettingsLab>, IClassFixture<SoundCluster<SettingsLab>>;

@@ -27,6 +27,7 @@ public sealed class SeedTests
     public async Task Known_faults_still_occur() => Assert.Contains(", 0 not reproduced", await Simulator.RunAsync("known"));
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task A_seed_replays_exactly()
     {
         var trace = await Simulator.RunAsync("trace", "7");

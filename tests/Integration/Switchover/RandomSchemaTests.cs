@@ -9,7 +9,7 @@ namespace PgCluster.Tests.Integration.Switchover;
 public sealed class RandomSchemaTests(PublishingServers servers, ITestOutputHelper output)
 {
     [Theory]
-    [InlineData(1, 3)]
+    [InlineData(1, 3, Traits = ["Run", "all"])]
     [InlineData(4, 20, Traits = ["Run", "all"])]
     [InlineData(24, 200, Traits = ["Run", "soak"])]
     public async Task A_random_schema_moves_or_is_refused_by_name(int first, int count)

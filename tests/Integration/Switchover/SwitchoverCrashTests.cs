@@ -34,7 +34,7 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
     [Theory]
     [InlineData(SwitchoverEngine.Logical, "copy", true, Traits = ["Run", "all"])]
     [InlineData(SwitchoverEngine.Logical, "copy", false, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "drain", true)]
+    [InlineData(SwitchoverEngine.Logical, "drain", true, Traits = ["Run", "all"])]
     [InlineData(SwitchoverEngine.Logical, "drain", false, Traits = ["Run", "all"])]
     [InlineData(SwitchoverEngine.Logical, "flip", true, Traits = ["Run", "all"])]
     [InlineData(SwitchoverEngine.Logical, "flip", false)]

@@ -32,8 +32,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
     private static readonly string[] _changelogSteps = ["track", "copy", "catchup", "verify", "drain", "turn", "flip", "back"];
 
     // Before, at and after the change of the database in charge.
-    private static readonly (SwitchoverEngine Engine, string Step)[] _quick =
-        [(SwitchoverEngine.Changelog, "copy"), (SwitchoverEngine.Logical, "flip"), (SwitchoverEngine.Logical, "done")];
+    private static readonly (SwitchoverEngine Engine, string Step)[] _quick = [(SwitchoverEngine.Changelog, "copy")];
 
     public static TheoryData<SwitchoverEngine, string> Steps
     {

@@ -18,9 +18,10 @@ internal sealed class SingleWriterWatch(TogetherLab lab)
 
     private async Task WatchAsync(NodeConfig node, CancellationToken stop)
     {
+        // A drain does not wait for sessions with this application name.
         await using var server = new PostgresConnection(
             new() { NodeName = node.Name, Port = node.Port, DataDirectory = node.DataDirectory, PassFile = lab.Info.PasswordFile },
-            TimeProvider.System, NullLogger.Instance, "it");
+            TimeProvider.System, NullLogger.Instance, ServerProbe.ApplicationName);
         while (!stop.IsCancellationRequested)
         {
             var before = _newest;

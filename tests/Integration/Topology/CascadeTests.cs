@@ -1,3 +1,4 @@
+using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Roles;
@@ -68,6 +69,17 @@ public sealed class CascadeTests(TopologyLab lab)
         await lab.SqlAsync(primary, "SELECT pg_logical_emit_message(true, 'it', '')", "SELECT pg_switch_wal()::text", "CHECKPOINT");
 
         await lab.UntilSqlAsync(primary, $"SELECT restart_lsn >= '{end}' FROM pg_replication_slots WHERE slot_name = 'pgcluster_{leaf}'");
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task The_reinitialization_of_a_cascading_standby_succeeds()
+    {
+        var (_, _, middle, leaf) = await CascadeAsync();
+
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(new RepairRequest { Node = leaf, Method = RepairMethod.Clone }, Token));
+
+        await lab.UntilStreamsAsync(leaf, middle);
     }
 
     [Fact]

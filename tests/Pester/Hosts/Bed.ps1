@@ -14,3 +14,12 @@ function Invoke-Scenario([string] $Name) {
     if ($LASTEXITCODE) { throw ($output | Select-Object -Last 250 | Out-String) }
     Get-Content $record | ConvertFrom-Json
 }
+
+# The clients of the pooler on the host that is worked on may have errors.
+function Assert-Undisturbed($Run) {
+    $because = ($Run.History + $Run.Journal) -join "`n"
+    $Run.Clients.Count | Should -Be 3
+    $Run.Clients.Lost | Should -Be 0, 0, 0 -Because $because
+    ($Run.Clients | Where-Object Name -NE $Run.Host).Errors | Should -BeNullOrEmpty -Because $because
+    $Run.History + $Run.Journal -match '^takeover |Rewind|base backup' | Should -BeNullOrEmpty
+}

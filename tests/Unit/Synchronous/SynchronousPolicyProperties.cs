@@ -14,9 +14,9 @@ public sealed class SynchronousPolicyProperties
 {
     [Theory]
     [InlineData(SynchronousMode.Availability, SynchronousMethod.Any)]
-    [InlineData(SynchronousMode.Availability, SynchronousMethod.First)]
-    [InlineData(SynchronousMode.Protection, SynchronousMethod.Any)]
-    [InlineData(SynchronousMode.Protection, SynchronousMethod.First)]
+    [InlineData(SynchronousMode.Availability, SynchronousMethod.First, Traits = ["Run", "all"])]
+    [InlineData(SynchronousMode.Protection, SynchronousMethod.Any, Traits = ["Run", "all"])]
+    [InlineData(SynchronousMode.Protection, SynchronousMethod.First, Traits = ["Run", "all"])]
     internal void No_election_loses_an_acknowledged_commit(SynchronousMode mode, SynchronousMethod method)
     {
         var (elections, changes) = (0, 0);

@@ -43,7 +43,8 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         LockStep();
         Step("recheck", $"verify that {leader} is still the leader", null, Options.HealthCheckTimeout, Guarded(RecheckAsync));
         Step(name, text, [node], budget, Guarded(BringBackAsync), lasting: true);
-        Step("stream", $"wait until {node} streams from {leader}", [node], Options.FollowTimeout, Guarded(StreamAsync));
+        var upstreams = string.Join(" or ", Config.Nodes.Where(n => n.Name == node).SelectMany(n => n.ReplicateFrom).Union([leader]));
+        Step("stream", $"wait until {node} streams from {upstreams}", [node], Options.FollowTimeout, Guarded(StreamAsync));
     });
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -107,13 +108,10 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
 
     private async Task<string> StreamAsync(CancellationToken cancellationToken)
     {
-        var upstream = AddressOf(Details.Upstream!);
-        var wanted = string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
         while (true)
         {
             var now = await ServerOfAsync(Details.Name, cancellationToken);
-            if (now is { Role: NodeRole.Standby, State: NodeState.Running } && now.UpstreamAddress == wanted
-                && now.Timeline >= Details.UpstreamTimeline)
+            if (now.IsReplayingDelayed || CascadeRule.Follows(Config, Details.Name, now, Details.Upstream!, Details.UpstreamTimeline))
             {
                 return now.Evidence;
             }

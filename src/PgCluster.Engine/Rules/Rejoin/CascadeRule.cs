@@ -18,6 +18,15 @@ internal sealed class CascadeRule(ClusterConfig config, string leader, IReadOnly
         .FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == standby.UpstreamAddress)?.Name;
 
     /// <summary>
+    /// True when a node streams on this timeline or a later one, from the leader or from a node of its replicate_from. Its agent can switch
+    /// between them at any time.
+    /// </summary>
+    public static bool Follows(ClusterConfig config, string node, PostgresStatus server, string leader, int timeline) =>
+        server is { Role: NodeRole.Standby, State: NodeState.Running } && server.Timeline >= timeline
+        && UpstreamOf(config, server) is { } upstream
+        && (upstream == leader || config.Nodes.Any(n => n.Name == node && n.ReplicateFrom.Contains(upstream)));
+
+    /// <summary>
     /// True when every node from <paramref name="node"/> up to the leader streams on the leader's timeline. In a ring, all nodes stream
     /// although none receives WAL.
     /// </summary>

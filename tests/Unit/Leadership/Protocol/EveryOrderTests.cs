@@ -4,8 +4,8 @@ namespace PgCluster.Tests.Unit.Leadership.Protocol;
 public sealed class EveryOrderTests(ITestOutputHelper output)
 {
     [Theory]
-    [InlineData(2, 1, 2, 7)]
-    [InlineData(2, 0, 1, 9)]
+    [InlineData(2, 1, 2, 7, Traits = ["Run", "all"])]
+    [InlineData(2, 0, 1, 9, Traits = ["Run", "all"])]
     [InlineData(3, 1, 1, 6)]
     [InlineData(3, 0, 1, 6)]
     public void Every_order_of_a_few_moves_is_sound(int nodes, int standbys, int faults, int moves) =>

@@ -8,8 +8,8 @@ public sealed class SealTests(ITestOutputHelper output)
 {
     [Theory]
     [InlineData(3, 1, 1)]
-    [InlineData(3, 2, 2001)]
-    [InlineData(4, 2, 3001)]
+    [InlineData(3, 2, 2001, Traits = ["Run", "all"])]
+    [InlineData(4, 2, 3001, Traits = ["Run", "all"])]
     public void Without_any_guard_there_are_two_writers_and_nothing_is_lost(int nodes, int standbys, int seed)
     {
         var result = RandomWalks.Of(Unfenced with { Nodes = nodes, Standbys = standbys }, seed, 1_000, 60, recovers: false);

@@ -1,4 +1,6 @@
-namespace PgCluster.Tests.Integration.Backups;
+using PgCluster.Tests.Integration.Backups;
+
+namespace PgCluster.Tests.Integration.Restores;
 
 [Trait("Run", "all")]
 public sealed class RestoreLayoutTests(BackupLab lab) : IClassFixture<BackupLab>

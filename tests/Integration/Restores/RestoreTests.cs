@@ -1,7 +1,8 @@
 using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Fixtures;
 
-namespace PgCluster.Tests.Integration.Backups;
+namespace PgCluster.Tests.Integration.Restores;
 
 public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
 {

@@ -1,8 +1,9 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Fixtures;
 
-namespace PgCluster.Tests.Integration.Backups;
+namespace PgCluster.Tests.Integration.Restores;
 
 /// <summary>Kills one process as soon as the command line has begun a step of a restore.</summary>
 [Trait("Run", "all")]

@@ -1,7 +1,8 @@
 using System.Text.Json;
+using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Fixtures;
 
-namespace PgCluster.Tests.Integration.Backups;
+namespace PgCluster.Tests.Integration.Restores;
 
 [Trait("Run", "all")]
 public sealed class LostWriteTests
