@@ -71,7 +71,10 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
             .Where(number => history.BeginOf(number) >= from).Select(TimelineHistory.FileName)
             .Where(name => File.Exists(Path.Combine(_wal, name)));
         List<string> queued = [.. segments, .. histories];
-        foreach (var stale in Waiting(dataDirectory).Where(name => BeginOf(name) < from))
+
+        // pg_basebackup can leave its last segment without a mark, and a primary's checkpoint would queue that segment again.
+        var unmarked = WalFiles().Where(name => !File.Exists(Mark(name, Done)));
+        foreach (var stale in Waiting(dataDirectory).Union(unmarked).Where(name => BeginOf(name) < from))
         {
             MarkArchived(stale);
         }
