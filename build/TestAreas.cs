@@ -94,7 +94,7 @@ static class TestAreas
         ["AsyncCmdlet"] = ("Module", true),
         ["Backups"] = ("Backups", false),
         ["Certificates"] = ("Access", true),
-        ["Cluster"] = ("Failover", true),
+        ["Cluster"] = ("Operations", true),
         ["Cmdlets"] = ("Module", true),
         ["Conventions"] = ("Module", true),
         ["Daemons"] = ("Upgrade", false),
@@ -119,7 +119,7 @@ static class TestAreas
         ["Runbook"] = ("Maintenance", false),
         ["Switchover"] = ("Switchover", false),
         ["Targets"] = ("Module", false),
-        ["Upkeep"] = ("Failover", false),
+        ["Upkeep"] = ("Maintenance", false),
         ["Watching"] = ("Health", false),
     };
 

@@ -60,7 +60,7 @@ function Wait-Until {
             throw "waited $BudgetSec s for: $What"
         }
 
-        [void][Threading.Tasks.Task]::Delay(10).Wait()
+        [void][Threading.Tasks.Task]::Delay([int][Math]::Min(10 + $clock.ElapsedMilliseconds / 4, 300)).Wait()
     }
 }
 

@@ -19,7 +19,7 @@ BeforeAll {
     }
 
     # Roles are adjusted where the list of synchronous standbys is the leader's.
-    $demo = New-PgPlayground demo -Setting @{ 'synchronous.mode' = 'availability' }
+    $demo = New-PgPlayground demo
     $env:PGPASSFILE = $demo.PasswordFile
 
     # A cluster with a past, as the examples of the history expect it.

@@ -69,9 +69,14 @@ Describe 'A cluster under Patroni' -Tag Cluster -Skip:(-not $possible) {
         Get-Content "$TestDrive/health.html" -Raw | Should -Match 'PatroniAnswers'
     }
 
+    It 'has no daemon to upgrade' {
+        { Test-PgDaemonUpgrade -ErrorAction Stop } | Should -Throw '*has no running daemon*'
+        { Update-PgDaemon -WhatIf -ErrorAction Stop } | Should -Throw '*has no running daemon*'
+    }
+
     It 'answers every other cmdlet, or refuses it with advice' {
         $callable = Get-Command -Module PgCluster | Where-Object {
-            $_.Name -notmatch '^(Watch|Show|Disconnect)-|ConnectionString' -and $_.Parameters.ContainsKey('Connection') -and
+            $_.Name -notmatch '^(Watch|Show|Disconnect)-|ConnectionString|^(Test|Update)-PgDaemon' -and $_.Parameters.ContainsKey('Connection') -and
             $_.ParameterSets.Where({ $_.Parameters.IsMandatory -notcontains $true })
         }
         $unexpected = foreach ($cmdlet in $callable) {

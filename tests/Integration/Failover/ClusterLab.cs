@@ -99,6 +99,11 @@ public class ClusterLab : IAsyncLifetime
     public virtual async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
+        if (Info is null)
+        {
+            return;
+        }
+
         await Cluster.DisposeAsync();
         await Store.DisposeAsync();
         Peers.Dispose();

@@ -18,7 +18,7 @@ public sealed class DocumentedConfigurationTests
     [InlineData(3, false, "synchronous.mode=performance")]
     [InlineData(3, false, "synchronous.mode=availability synchronous.method=first")]
     [InlineData(2, false, "synchronous.mode=availability health.quorum=half_or_more")]
-    [InlineData(3, false, "leader.failsafe=true leader.ttl=3s etcd.timeout=1s")]
+    [InlineData(3, false, "leader.ttl=3s etcd.timeout=1s", Traits = ["Lease", "short"])]
     [InlineData(3, false, "leader.watchdog=automatic leader.watchdog_device=/nonexistent/watchdog")]
     public async Task The_loss_of_the_primarys_host_needs_no_operator(int nodes, bool tls, string settings)
     {

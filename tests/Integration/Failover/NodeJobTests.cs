@@ -7,9 +7,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>An agent reports, answers and decides while its base backup is held up.</summary>
-[Collection<PlainCluster>]
 [Trait("Run", "all")]
-public sealed class NodeJobTests(ClusterLab lab)
+public sealed class NodeJobTests(ManualListLab lab) : IClassFixture<ManualListLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 

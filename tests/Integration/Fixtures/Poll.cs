@@ -16,7 +16,7 @@ public static class Poll
         var clock = Stopwatch.StartNew();
         while (true)
         {
-            var store = "";
+            var (store, began) = ("", clock.Elapsed);
             try
             {
                 if (await condition())
@@ -34,7 +34,9 @@ public static class Poll
                 throw new TimeoutException($"Waited {clock.Elapsed.TotalSeconds:0.0} s until {what}.{store}");
             }
 
-            await Task.Delay(NextLook(clock.Elapsed), TestContext.Current.CancellationToken);
+            // A probe of a whole cluster takes processor time from every agent and server, so expensive probes are less frequent.
+            var rest = TimeSpan.FromMilliseconds(Math.Min(3 * (clock.Elapsed - began).TotalMilliseconds, 400));
+            await Task.Delay(NextLook(clock.Elapsed) + rest, TestContext.Current.CancellationToken);
         }
     }
 

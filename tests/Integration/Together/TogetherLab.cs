@@ -59,7 +59,7 @@ internal sealed class TogetherLab : BackupLab
 
     private async Task<string?> FindProblemAsync()
     {
-        // Every probe of a cluster with TLS costs processor time that the agents need.
+        // The nodes' states do not show a fault immediately.
         await Task.Delay(TimeSpan.FromMilliseconds(300), Token);
         var primary = (await Store.GetLeaderAsync(Token))?.Node;
         var nodes = await Cluster.GetNodesAsync(Token);
