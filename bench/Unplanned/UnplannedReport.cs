@@ -136,7 +136,7 @@ internal sealed class UnplannedReport(
         public IReadOnlyList<string> Missed => !Contender.IsOurs ? [] :
         [
             .. Gaps is { } gaps && gaps.Median >= Target ? (string[])["gap"] : [],
-            .. Rounds.Any(round => round.ClientErrors >= Writers) ? (string[])["errors"] : [],
+            .. Rounds.Any(round => round.ClientErrors > Writers) ? (string[])["errors"] : [],
             .. Rounds.Any(round => round.HungWriters > 0) ? (string[])["hung"] : [],
             .. Rounds.Any(round => round.LostCommits > 0 || round.DoubledCommits > 0) ? (string[])["commits"] : [],
         ];

@@ -42,8 +42,9 @@ public static class OperationFacts
                 }
 
                 // In a cluster, one fault fails several checks. In a database move, each check lists different objects.
+                string[] names = [.. others.Select(c => c.Name).Except([first.Name])];
                 var more = plan.IsDatabaseMove ? string.Concat(others.Select(c => $"; {c.InOneLine()}"))
-                    : others.Length > 0 ? $" (also: {string.Join(", ", others.Select(c => c.Name))})" : "";
+                    : names.Length > 0 ? $" (also: {string.Join(", ", names)})" : "";
                 return new PgClusterException(
                     first.Reason, first.InOneLine() + more) { Target = plan.To ?? plan.Node ?? plan.Cluster, Remedy = first.Remedy };
             }

@@ -113,6 +113,7 @@ Describe 'Invoke-PgMaintenance' -Tag Cluster {
     BeforeEach { Wait-Calm }
 
     It 'restarts three nodes in turn under 16 writers, without an error or a lost commit' {
+        Wait-Until { @(Get-PgClusterNode | Where-Object SyncState -EQ Quorum).Count -eq 2 } 'two synchronous standbys'
         $nodes = Get-PgClusterNode
         $order = 'Quorum', 'None' | ForEach-Object { ($nodes | Where-Object SyncState -EQ $_).Name }
         $before = (Get-PgPlayground $name).Servers.Pid

@@ -55,6 +55,11 @@ Describe 'Settings' -Tag Cluster {
         (Get-PgClusterSetting work_mem).Value | Should -Be '16MB'
     }
 
+    It 'have rules that can be the argument of their removal' {
+        Remove-PgClusterAccess (Get-PgClusterAccess | Where-Object Address -EQ 10.1.2.3/32) -WhatIf | Out-String -Width 200 |
+            Should -Match '10\.1\.2\.3/32'
+    }
+
     It 'have rules that can be piped to their removal' {
         (Get-PgClusterAccess | Where-Object Address -EQ 10.1.2.3/32 | Remove-PgClusterAccess).Outcome | Should -Be Succeeded
         (Get-PgClusterAccess).Address | Should -Not -Contain 10.1.2.3/32

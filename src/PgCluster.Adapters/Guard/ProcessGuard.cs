@@ -86,6 +86,9 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
 
     public bool CanFreeze => _file.HasCurrentGuard;
 
+    /// <summary>The running postmaster that the software watchdog fences; null if it knows none.</summary>
+    public ProcessIdentity? Postmaster => _file.HasCurrentGuard && _file.Postmaster is { IsRunning: true } known ? known : null;
+
     public async Task EnsureAsync(CancellationToken cancellationToken)
     {
         if (!_file.HasCurrentGuard)

@@ -23,6 +23,8 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     private const int FreezerPidAt = 520;
     private const int IsFrozenAt = 528;
     private const int CurrentPidAt = 536;
+    private const int PostmasterPidAt = 544;
+    private const int PostmasterStartTicksAt = 552;
     private const int LongestDevice = 255;
 
     private readonly MemoryMappedFile _file;
@@ -113,6 +115,17 @@ internal sealed class SoftwareWatchdogFile : IDisposable
         }
     }
 
+    /// <summary>The postmaster that the software watchdog found last. It may have exited.</summary>
+    internal ProcessIdentity Postmaster
+    {
+        get => new(_view.ReadInt32(PostmasterPidAt), _view.ReadInt64(PostmasterStartTicksAt));
+        set
+        {
+            _view.Write(PostmasterStartTicksAt, value.StartTicks);
+            _view.Write(PostmasterPidAt, value.Pid);
+        }
+    }
+
     /// <summary>
     /// Returns the path of the file for a data directory: in the runtime directory if there is one, otherwise next to the data directory.
     /// </summary>
@@ -191,7 +204,7 @@ internal sealed class SoftwareWatchdogFile : IDisposable
         // An agent of version 0.2.0 replaces a software watchdog that has not written the first value.
         _view.Write(FreezerPidAt, guard.Pid);
         _view.Write(CurrentPidAt, guard.Pid);
-        Guard = guard;
+        (Postmaster, Guard) = (default, guard);
     }
 
     public void Dispose()

@@ -43,9 +43,9 @@ internal static class SoftwareWatchdogLoop
         {
             watchdog.Turn(file, BootClock.NowNanoseconds);
             var deadline = file.Deadline;
-            if (deadline > 0)
+            if (deadline > 0 && server.Track() is { } postmaster && file.Postmaster != postmaster)
             {
-                server.Track();
+                file.Postmaster = postmaster;
             }
 
             var left = TimeSpan.FromTicks((deadline - BootClock.NowNanoseconds) / 100);

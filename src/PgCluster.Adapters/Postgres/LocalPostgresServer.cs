@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Backups;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 
@@ -18,11 +19,13 @@ internal sealed class LocalPostgresServer : IPostgresServer
     private readonly ServerReplication _replication;
 
     /// <summary>Touches neither the server nor its files.</summary>
-    public LocalPostgresServer(LocalPostgresOptions options, TimeProvider time, ILogger<LocalPostgresServer> logger)
+    /// <param name="postmaster">A postmaster that belongs to this node even if its data directory has been renamed.</param>
+    public LocalPostgresServer(
+        LocalPostgresOptions options, TimeProvider time, ILogger<LocalPostgresServer> logger, ProcessIdentity? postmaster = null)
     {
         var server = _server = new ServerInstance(options, time, logger);
         var unreplayed = new UnreplayedWal(options.DataDirectory);
-        var tracker = new PostmasterTracker(server);
+        var tracker = new PostmasterTracker(server, postmaster);
         var db = _db = new ServerSql(server, tracker);
         var settings = new ServerSettings(server, tracker, db);
         var upstreamConfig = new UpstreamConfig(server, db, settings);

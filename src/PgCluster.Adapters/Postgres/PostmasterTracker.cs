@@ -4,14 +4,15 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Finds the postmaster of the data directory: a child of this process, or one that another process has started.</summary>
-internal sealed class PostmasterTracker(ServerInstance server)
+/// <param name="known">The postmaster as an earlier agent knew it.</param>
+internal sealed class PostmasterTracker(ServerInstance server, ProcessIdentity? known)
 {
     // After the exit of a postmaster, this process may still hold its sockets (see ListenerHold), and a failover must not wait.
     private static readonly TimeSpan AfterExit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromMilliseconds(200);
 
     private Child? _child;
-    private Sighting? _last;
+    private Sighting? _last = known is { } inherited ? new(inherited, server.Time.GetTimestamp()) : null;
 
     /// <summary>A postmaster that was found once is remembered until it exits, even if its directory is renamed.</summary>
     internal ProcessIdentity? Find()

@@ -49,9 +49,10 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
 
             // Not part of the comparison: the default depends on files that come and go.
             var log = ServerLogFile.Of(config.Name, self);
-            _server = new LocalPostgresServer(options with { LogFile = log }, time, logs.CreateLogger<LocalPostgresServer>());
             _guard = new ProcessGuard(
                 GuardCommand.Line, self.DataDirectory, log, time, logs.CreateLogger<ProcessGuard>(), config.Agent.HandoffDirectory);
+            _server = new LocalPostgresServer(
+                options with { LogFile = log }, time, logs.CreateLogger<LocalPostgresServer>(), _guard.Postmaster);
             _options = options;
         }
 

@@ -14,6 +14,7 @@ public sealed class RemovePgClusterAccessCommand : SettingsCmdlet
     /// <summary>The rules as lines of pg_hba.conf.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
+    [NameFromObject("rule")]
     public string[] Rule { get; set; } = [];
 
     /// <inheritdoc/>

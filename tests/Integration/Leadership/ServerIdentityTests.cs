@@ -82,6 +82,19 @@ public sealed class ServerIdentityTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task An_agent_that_starts_after_the_rename_learns_the_server_from_the_watchdog()
+    {
+        using var watchdog = await FreezeAsync(Data, GuardLab.Command);
+        await Poll.UntilAsync("the watchdog has published the postmaster", () => watchdog.Postmaster is not null);
+        var processes = DataDirectoryProcesses.FindAll(Data);
+
+        Directory.Move(Data, Data + ".old");
+        await _lab.Open(_options, watchdog.Postmaster).Process.KillAsync(Token);
+
+        Assert.DoesNotContain(processes, process => process.IsRunning);
+    }
+
+    [Fact]
     public async Task A_watchdog_that_may_not_read_working_directories_kills_the_server()
     {
         Assert.SkipUnless(OsAccount.IsRoot, "only root can lack CAP_SYS_PTRACE for a server that it may signal");

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
+using PgCluster.Adapters.Guard;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.State;
@@ -97,9 +98,9 @@ public sealed class PostgresLab : IAsyncDisposable
         return options;
     }
 
-    internal LocalPostgresServer Open(LocalPostgresOptions options)
+    internal LocalPostgresServer Open(LocalPostgresOptions options, ProcessIdentity? postmaster = null)
     {
-        var server = new LocalPostgresServer(options, TimeProvider.System, NullLogger<LocalPostgresServer>.Instance);
+        var server = new LocalPostgresServer(options, TimeProvider.System, NullLogger<LocalPostgresServer>.Instance, postmaster);
         _servers.Add(server);
         return server;
     }
@@ -152,6 +153,7 @@ public sealed class PostgresLab : IAsyncDisposable
 
         foreach (var directory in _dataDirectories)
         {
+            await StopWatchdogAsync(directory);
             var memory = PostmasterFile.Read(directory);
             var began = TimeProvider.System.GetTimestamp();
             while (DataDirectoryProcesses.FindAll(directory) is { Count: > 0 } left)
@@ -177,6 +179,16 @@ public sealed class PostgresLab : IAsyncDisposable
         if (_root.IsValueCreated)
         {
             Directory.Delete(Root, recursive: true);
+        }
+    }
+
+    /// <summary>A software watchdog writes to the data directory after it has killed the server.</summary>
+    private static async Task StopWatchdogAsync(string dataDirectory)
+    {
+        using var file = SoftwareWatchdogFile.OpenLegacyIfInUse(dataDirectory);
+        if (file?.Guard is { } watchdog && watchdog.Pid != Environment.ProcessId && watchdog.Signal(UnixSignal.Kill))
+        {
+            await watchdog.WaitForExitAsync(TimeProvider.System, CancellationToken.None);
         }
     }
 

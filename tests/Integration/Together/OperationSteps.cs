@@ -12,8 +12,11 @@ internal static class OperationSteps
 
     public static IReadOnlyList<Step> All { get; } =
     [
-        new("planned failover to the standby", s => RunAsync(s.Lab.Cluster.PrepareAsync(FailoverOf(s), Token))) { MovesPrimary = true },
-        new("scheduled failover to the standby", ScheduleFailoverAsync) { MovesPrimary = true },
+        new("planned failover to the standby", s => s.Lab.WithoutCascadeAsync(s.Standby, () => FailOverAsync(s))) { MovesPrimary = true },
+        new("scheduled failover to the standby", s => s.Lab.WithoutCascadeAsync(s.Standby, () => ScheduleFailoverAsync(s)))
+        {
+            MovesPrimary = true,
+        },
         new("restart of the node", s => RunAsync(s.Lab.Cluster.PrepareAsync(new RestartRequest { Nodes = [s.Node] }, Token)))
         {
             MovesPrimary = true,
@@ -48,6 +51,8 @@ internal static class OperationSteps
         where T : IOperation => await BackupLab.SucceedAsync(await planned);
 
     private static FailoverRequest FailoverOf(Scene s) => new() { Target = s.Standby };
+
+    private static Task FailOverAsync(Scene s) => RunAsync(s.Lab.Cluster.PrepareAsync(FailoverOf(s), Token));
 
     private static Task ChangeAsync(Scene s, SettingsRequest request) => RunAsync(s.Lab.Cluster.PrepareAsync(request, Token));
 

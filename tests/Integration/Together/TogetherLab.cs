@@ -13,6 +13,8 @@ internal sealed class TogetherLab : BackupLab
     private const string Middle = "pg03";
     private const string Leaf = "pg04";
 
+    private bool _hasCascade;
+
     /// <summary>The managed value that every node must have.</summary>
     public string WorkMem { get; set; } = "5MB";
 
@@ -33,7 +35,15 @@ internal sealed class TogetherLab : BackupLab
         await this.MoveBelowLinkAsync(Leaf);
         await this.SettledNodesAsync();
         await SucceedAsync(await Cluster.PrepareAsync(SettingsLab.Set(("work_mem", WorkMem)), Token));
-        await this.SetAsync(new() { Name = Leaf, ReplicateFrom = [Middle] });
+        await SetCascadeAsync(true);
+    }
+
+    /// <summary>The target of a planned failover must stream from the primary.</summary>
+    public async Task WithoutCascadeAsync(string target, Func<Task> failOver)
+    {
+        await SetCascadeAsync(target != Leaf || await PrimaryAsync() == Middle);
+        await failOver();
+        await SetCascadeAsync(true);
     }
 
     /// <summary>Waits until the cluster has its full redundancy, and no check fails. Returns the primary.</summary>
@@ -57,6 +67,17 @@ internal sealed class TogetherLab : BackupLab
         $"a check with status {status} reports '{text}'",
         async () => (await Cluster.CheckAsync(Token)).Any(c => c.Status == status && c.Evidence.Contains(text, StringComparison.Ordinal)));
 
+    private async Task SetCascadeAsync(bool hasCascade)
+    {
+        if (_hasCascade != hasCascade)
+        {
+            await UntilHealthyAsync();
+            await this.SetAsync(new() { Name = Leaf, ReplicateFrom = hasCascade ? [Middle] : [] });
+            _hasCascade = hasCascade;
+            await UntilHealthyAsync();
+        }
+    }
+
     private async Task<string?> FindProblemAsync()
     {
         // The nodes' states do not show a fault immediately.
@@ -69,6 +90,7 @@ internal sealed class TogetherLab : BackupLab
             : null;
 
         bool IsInPlace(ClusterNode node) => node.State == NodeState.Running && node.Timeline == nodes[0].Timeline
-            && (node.Name == primary ? node.Role == NodeRole.Primary : node.Upstream == (node.Name == Leaf ? Middle : primary));
+            && (node.Name == primary ? node.Role == NodeRole.Primary
+                : node.Upstream == (node.Name == Leaf && _hasCascade ? Middle : primary));
     }
 }

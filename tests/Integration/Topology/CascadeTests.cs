@@ -18,6 +18,8 @@ public sealed class CascadeTests(TopologyLab lab)
         var (primary, other, middle, leaf) = await CascadeAsync();
         Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c is { Name: "Cascade", Status: CheckStatus.Passed });
         await lab.UntilSqlAsync(middle, $"SELECT active FROM pg_replication_slots WHERE slot_name = 'pgcluster_{leaf}'");
+        var refused = await lab.Cluster.PrepareAsync(new FailoverRequest { Target = leaf }, Token);
+        Assert.Contains(refused.Plan.Checks, c => c.Evidence.Contains($"is a cascading standby of {middle}", StringComparison.Ordinal));
         await using var writers = await lab.StartWritersAsync(4);
 
         foreach (var target in (string[])[other, middle, leaf, primary])

@@ -33,7 +33,8 @@ internal static class DataLossBound
         if (policy.Count == 0)
         {
             return new(Name, CheckStatus.Warning, $"{limit}: replication is asynchronous",
-                "set synchronous.mode to availability or protection, or set synchronous_standby_names");
+                (view.Nodes.Count == 1 ? "add a standby; then " : "")
+                    + "set synchronous.mode to availability or protection, or set synchronous_standby_names");
         }
 
         var members = string.Join(", ", policy.Members([.. view.Nodes.Select(n => n.Name)]));

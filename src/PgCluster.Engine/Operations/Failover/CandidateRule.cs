@@ -108,7 +108,11 @@ internal static class CandidateRule
         }
         else if (runs && node.Node.Role == NodeRole.Standby)
         {
-            if (node.Node.SyncState == SyncState.None || (node.Node.Upstream is { } upstream && upstream != primary?.Name))
+            if (node.Node.Upstream != primary?.Name && node.Node.ReplicateFrom.Contains(node.Node.Upstream))
+            {
+                objections.Add($"is a cascading standby of {node.Node.Upstream} (a planned failover needs its replicate_from cleared)");
+            }
+            else if (node.Node.SyncState == SyncState.None || (node.Node.Upstream is { } upstream && upstream != primary?.Name))
             {
                 objections.Add($"does not stream from the primary (upstream: {node.Node.Upstream ?? "none"})");
             }

@@ -28,6 +28,7 @@ internal static class AccessChecks
                select new PreflightCheck("AccessOrder", CheckStatus.Warning,
                    SettingSecrets.ShowRule($"'{rule.Text}' has no effect, because '{earlier.Text}' matches first"),
                    "choose another position"),
+            .. added.SelectMany(rule => Exemptions(rule, rules)),
             .. added.Where(rule => rule is { Method: "trust", Type: not "local" }).Select(rule => new PreflightCheck(
                 SettingsChecks.Guarantees, CheckStatus.Warning, $"'{rule.Text}' admits clients without authentication")),
         ];
@@ -40,6 +41,18 @@ internal static class AccessChecks
         where error.Contains(node.Value.Settings["hba_file"].Value, StringComparison.Ordinal)
         select new PreflightCheck(
             "ConfigurationFiles", CheckStatus.Failed, $"{node.Key}: {error}", "correct the file", Reason.InvalidConfiguration);
+
+    /// <summary>Warns when a rule rejects one of the cluster's own roles by name, which the generated rules still admit.</summary>
+    public static IEnumerable<PreflightCheck> Exemptions(HbaRule rule, IEnumerable<HbaRule> file) =>
+        from generated in file.TakeWhile(r => r != rule)
+        where rule is { Rejects: true, Type: not "local" } && generated is { Comment: ManagedAccess.Generated, User: not "all" }
+            && HbaRule.Split(rule.User).Select(HbaMatcher.Unquote).Contains(HbaMatcher.Unquote(generated.User))
+            && HbaRule.Split(rule.Database).Any(name => (name == "replication") == (generated.Database == "replication"))
+            && HbaMatcher.Shadows(rule, rule with { Address = generated.Address }) && !HbaMatcher.Shadows(generated, rule)
+        group generated.Address by generated.User into role
+        select new PreflightCheck("AccessOrder", CheckStatus.Warning,
+            $"'{rule.Text}' does not apply to {role.Key} from {string.Join(", ", role.Distinct())}, because the nodes use that role",
+            "give the cluster its own roles in postgres.user and postgres.replication_user");
 
     private static IEnumerable<PreflightCheck> Refusals(
         string node, NodeConfiguration server, IReadOnlyList<HbaRule> rules, ClusterConfig config)

@@ -9,7 +9,8 @@ internal static class ExpiryRule
     /// <summary>Why nothing may be removed from the repository now; null when nothing prevents it.</summary>
     /// <param name="nodes">Every member of the cluster.</param>
     public static ExpiryHold? FindHold(RestoreHold? restore, IEnumerable<RepositoryUser> nodes) => restore is not null
-        ? new(ExpiryHoldKind.Restore, $"the restore on {restore.Node} of {RestorableRanges.Text(restore.Since)} has not been completed")
+        ? new(ExpiryHoldKind.Restore,
+            $"the restore on {restore.Node} has not been completed (first attempt: {RestorableRanges.Text(restore.Since)})")
         : nodes.Select(HoldOf).OfType<ExpiryHold>().MinBy(hold => hold.Kind);
 
     /// <summary>
