@@ -179,7 +179,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         {
             if (_vacated is { } gone && LastLeader.FromJson(entry.Value) is { Left: { } why } last && last.Term == gone.Leader.Term)
             {
-                Vacated(why);
+                // The standbys write the reason for a leader whose standby lease has expired.
+                Vacated(last.IsRevoked == true ? null : why);
             }
         }
         else if (entry.Key == StoreKeys.Operation)

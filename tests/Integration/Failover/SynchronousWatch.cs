@@ -31,6 +31,12 @@ internal static class SynchronousWatch
         return list;
     }
 
+    /// <summary>A standby that has returned enters the list some seconds later, in two steps.</summary>
+    public static Task UntilAllSynchronousAsync(this ClusterLab lab) => Poll.UntilAsync(
+        "every standby is in the synchronous list",
+        async () => await lab.RecordedAsync() is { Count: 1, Previous: null } policy
+            && policy.Standbys.Count == lab.Config.Nodes.Count - 1);
+
     /// <summary>Kills a standby's PostgreSQL, and its agent does nothing about it until what is returned is disposed.</summary>
     public static IDisposable Lose(this ClusterLab lab, string node)
     {

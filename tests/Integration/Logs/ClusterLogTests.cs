@@ -19,6 +19,7 @@ public sealed class ClusterLogTests(ServerTlsLab lab) : IClassFixture<ServerTlsL
     {
         await lab.TurnOnSslAsync();
         await lab.WaitUntilLedAndSoundAsync();
+        await lab.UntilAllSynchronousAsync();
         var before = DaemonLogs.Concat(lab.Config.Nodes.Select(node => node.LogFile))
             .ToDictionary(file => file, file => File.ReadLines(file).Count());
 

@@ -183,6 +183,17 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
+    public void A_leader_whose_standby_lease_is_revoked_is_lost()
+    {
+        _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
+        Assert.Empty(Delete(2, 1, StoreKeys.Leader));
+
+        var revoked = new LastLeader("pg01", 1, "a", Left: "the standbys revoked the standby lease") { IsRevoked = true };
+
+        Assert.Equal(ClusterEventKind.LeaderLost, Assert.Single(Put(2, 1, StoreKeys.LastLeader, revoked.ToJson())).Kind);
+    }
+
+    [Fact]
     public void A_leader_that_is_gone_after_a_gap_is_told_with_its_reason()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
