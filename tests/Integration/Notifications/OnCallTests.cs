@@ -108,6 +108,13 @@ public sealed class OnCallTests : IDisposable
         await lab.KillAsync(lab.EtcdName);
         await Poll.UntilAsync("any message arrives", () => !_onCall.Got.IsEmpty);
         await UntilTitleAsync(_onCall, $"etcd is unreachable (seen by the agent of {primary})");
+
+        // Failsafe mode keeps the primary while the other agents respond.
+        foreach (var standby in lab.Config.Nodes.Where(n => n.Name != primary))
+        {
+            await lab.KillAsync("agent-" + standby.Name);
+        }
+
         await UntilTitleAsync(_onCall,
             $"PostgreSQL on {primary} stopped or restarted while etcd is unavailable (seen by the agent of {primary})");
 
