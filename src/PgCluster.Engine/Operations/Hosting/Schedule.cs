@@ -46,12 +46,14 @@ internal static class Schedule
     public static async Task<(ScheduledOperation Operation, IReadOnlyList<PreflightCheck> Obstacles)> PlanAsync(
         ClusterScope cluster, ScheduledOperation request, CancellationToken cancellationToken)
     {
+        // The checks can take seconds, for example while a node is down.
+        var requestedAt = cluster.Time.GetUtcNow();
         var others = await ReadAsync(cluster.Store, cancellationToken);
         var plan = await Create(cluster, request).PlanAsync(cancellationToken);
         var nodes = await new ClusterObserver(cluster).ObserveNodesAsync(cancellationToken);
         var failed = plan.Checks.Where(c => c.Status == CheckStatus.Failed).ToArray();
         var isFailover = request.Kind == OperationKinds.Failover;
-        var problem = request.At <= cluster.Time.GetUtcNow() ? $"the time {request.At.ToUniversalTime():u} is in the past"
+        var problem = request.At <= requestedAt ? $"the time {request.At.ToUniversalTime():u} is in the past"
             : others.Count >= Most ? string.Create(CultureInfo.InvariantCulture, $"the cluster already has {Most} scheduled operations")
             : isFailover && others.FirstOrDefault(o => o.Operation.Kind == request.Kind).Operation is { } other
                 ? $"failover {other.Id} is already scheduled for {other.At.ToUniversalTime():u}; cancel it first"
