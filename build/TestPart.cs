@@ -28,6 +28,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("backups", "Backups"),
         new("restores", "Restores"),
         new("settings", "Access", "Settings"),
+        new("rollouts", "Rollouts"),
         new("monitoring", "Health", "Logs", "Notifications", "Pictures"),
         new("moves", "Switchover"),
         new("upgrades", "Upgrade"),

@@ -6,9 +6,10 @@ using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Settings;
 using static PgCluster.Tests.Integration.Settings.SettingsLab;
 
-namespace PgCluster.Tests.Integration.Settings;
+namespace PgCluster.Tests.Integration.Rollouts;
 
 /// <summary>Whatever interrupts a rollout, all nodes end on one revision, replay WAL, and lose no commit.</summary>
 [Collection<SettingsCluster>]
