@@ -33,7 +33,7 @@ static class TestAreas
         ["src/PgCluster.Client/"] = ["Client", "Failover"],
         ["src/PgCluster.Client/Hosts/"] = ["Hosts", "ExistingHosts", "Install"],
         ["src/PgCluster.Cmdlets/"] = ["Module"],
-        ["src/PgCluster.Core/Operations/"] = ["Operations", "Failover", "Switchover"],
+        ["src/PgCluster.Core/Operations/"] = ["Operations", "Failover", "Switchover", "InterruptedMoves"],
         ["src/PgCluster.Core/Postgres/"] = ["Postgres", "Switchover"],
         ["src/PgCluster.Core/Process/"] = ["Process", "Postgres"],
         ["src/PgCluster.Engine/Agent/"] = ["Nodes", "Failover"],
@@ -53,7 +53,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Operations/Failover/"] = ["Failover"],
         ["src/PgCluster.Engine/Operations/Maintenance/"] = ["Maintenance", "Restart", "Rejoin", "Failover"],
         ["src/PgCluster.Engine/Operations/Membership/"] = ["Membership"],
-        ["src/PgCluster.Engine/Operations/Moves/"] = ["Switchover"],
+        ["src/PgCluster.Engine/Operations/Moves/"] = ["Switchover", "InterruptedMoves"],
         ["src/PgCluster.Engine/Operations/Settings/"] = ["Settings", "Rollouts"],
         ["src/PgCluster.Engine/Pacemaker/"] = ["Pacemaker"],
         ["src/PgCluster.Engine/Patroni/"] = ["Patroni"],
@@ -83,8 +83,8 @@ static class TestAreas
         ["src/PgCluster.Model/"] = ["Model", "Module"],
         ["src/PgCluster.Playground/"] = ["Playground"],
         ["src/PgCluster.Playground/Pacemaker/"] = ["Playground", "Pacemaker"],
-        ["src/PgCluster.Switchover/"] = ["Switchover"],
-        ["src/PgCluster.Switchover/Nodes/"] = ["Switchover"],
+        ["src/PgCluster.Switchover/"] = ["Switchover", "InterruptedMoves"],
+        ["src/PgCluster.Switchover/Nodes/"] = ["Switchover", "InterruptedMoves"],
         ["tests/Simulation/"] = ["Simulation"],
     };
 

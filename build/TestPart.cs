@@ -31,6 +31,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("rollouts", "Rollouts"),
         new("monitoring", "Health", "Logs", "Notifications", "Pictures"),
         new("moves", "Switchover"),
+        new("interrupted-moves", "InterruptedMoves"),
         new("upgrades", "Upgrade"),
         new("patroni", "Patroni"),
         new("together", "Together"),

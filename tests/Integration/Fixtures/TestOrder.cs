@@ -3,6 +3,7 @@ using System.Text;
 using PgCluster.Tests.Integration.Access;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.InterruptedMoves;
 using PgCluster.Tests.Integration.Operations;
 using PgCluster.Tests.Integration.Postgres;
 using PgCluster.Tests.Integration.Roles;

@@ -1,7 +1,8 @@
 using Npgsql;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Switchover;
 
-namespace PgCluster.Tests.Integration.Switchover;
+namespace PgCluster.Tests.Integration.InterruptedMoves;
 
 /// <summary>
 /// A copy of hours is cut short, and the application writes on. No comparison of the run's own covers for the engine here.

@@ -3,8 +3,9 @@ using Npgsql;
 using PgCluster.Client;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Switchover;
 
-namespace PgCluster.Tests.Integration.Switchover;
+namespace PgCluster.Tests.Integration.InterruptedMoves;
 
 /// <summary>Whoever dies in the middle: one database is in charge and takes writes, and the next run succeeds.</summary>
 public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFixture<PublishingServers>

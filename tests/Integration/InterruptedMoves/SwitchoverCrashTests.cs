@@ -1,8 +1,9 @@
 using Npgsql;
 using PgCluster.Client;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Switchover;
 
-namespace PgCluster.Tests.Integration.Switchover;
+namespace PgCluster.Tests.Integration.InterruptedMoves;
 
 /// <summary>A server that crashes in the middle and comes up again: one database is in charge, and the next run succeeds.</summary>
 public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixture<PublishingServers>
