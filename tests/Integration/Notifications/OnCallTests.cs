@@ -109,12 +109,8 @@ public sealed class OnCallTests : IDisposable
         await Poll.UntilAsync("any message arrives", () => !_onCall.Got.IsEmpty);
         await UntilTitleAsync(_onCall, $"etcd is unreachable (seen by the agent of {primary})");
 
-        // Failsafe mode keeps the primary while the other agents respond.
-        foreach (var standby in lab.Config.Nodes.Where(n => n.Name != primary))
-        {
-            await lab.KillAsync("agent-" + standby.Name);
-        }
-
+        // Failsafe mode keeps the primary while all other agents respond. The remaining one still grants the standby lease.
+        await lab.KillAsync("agent-" + lab.Config.Nodes.First(n => n.Name != primary).Name);
         await UntilTitleAsync(_onCall,
             $"PostgreSQL on {primary} stopped or restarted while etcd is unavailable (seen by the agent of {primary})");
 
