@@ -1,9 +1,8 @@
 namespace PgCluster.Tests.Integration.Switchover;
 
 /// <summary>A move that succeeds has brought the whole database, and one that cannot says what is missing.</summary>
-[Collection<PublishingGroup>]
 [Trait("Run", "all")]
-public sealed class ArrivalTests(PublishingServers servers)
+public sealed class ArrivalTests(PublishingServers servers) : IClassFixture<PublishingServers>
 {
     private const string Shop = """
         CREATE TABLE customers (id int PRIMARY KEY, name varchar(20) CHECK (name IN ('a', 'b') AND id BETWEEN 1 AND 9));

@@ -5,8 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Switchover;
 
 /// <summary>Migrations that come while a database is moved, or before it is moved back.</summary>
-[Collection<PublishingGroup>]
-public sealed class SchemaChangeTests(PublishingServers servers)
+public sealed class SchemaChangeTests(PublishingServers servers) : IClassFixture<PublishingServers>
 {
     private const string Schema = """
         CREATE TYPE mood AS ENUM ('glad'); CREATE TABLE orders (id int PRIMARY KEY, cents int); CREATE INDEX doubled ON orders ((cents * 2));
