@@ -172,6 +172,11 @@ internal abstract class HostedCluster(HostNetwork network, EtcdLayout layout, Ho
 
         if (Directory.Exists(LogDirectory))
         {
+            if (options.KeptLogs is { } kept)
+            {
+                CopyLogs(kept, network.Name);
+            }
+
             Directory.Delete(LogDirectory, recursive: true);
         }
 

@@ -18,6 +18,9 @@ internal sealed record HostedClusterOptions
     /// <summary>True when the servers have a <see cref="WalArchive"/>.</summary>
     public bool Archives { get; init; }
 
+    /// <summary>The directory that receives the logs when the cluster is removed; null to discard them.</summary>
+    public string? KeptLogs { get; init; }
+
     /// <summary>The options that differ from those of a new cluster, for example leader.ttl.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 }

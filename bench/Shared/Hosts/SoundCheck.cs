@@ -44,6 +44,12 @@ internal static class SoundCheck
                 return (null, $"no standby is synchronous: {all}");
             }
 
+            // PostgreSQL shows a standby as synchronous before the agents can prove that it has all earlier commits.
+            if ((await cluster.Client.TestDurabilityAsync(DurabilityScope.Node, budget.Token)).FirstOrDefault(v => !v.Survives) is { } risk)
+            {
+                return (null, risk.Evidence);
+            }
+
             if (poolers.FirstOrDefault(p => p.State != PoolerState.Active || p.PointsTo != address) is { } wrong)
             {
                 return (null,

@@ -25,7 +25,7 @@ public sealed class LostPoolerHostTests
     public async Task On_the_network_of_the_hosts()
     {
         await using var cluster = new HostCluster(
-            HubTest.OpenNetwork(), EtcdLayout.Shared, new HostedClusterOptions { Agent = TestAgent.Path });
+            HubTest.OpenNetwork(), EtcdLayout.Shared, new HostedClusterOptions { KeptLogs = TestResults.Logs });
         await cluster.StartAsync(Token);
         var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(TimeSpan.FromSeconds(150), Token);
         Assert.True(roles?.Primary == "pg01", $"{roles} {amiss}");

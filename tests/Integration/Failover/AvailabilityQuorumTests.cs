@@ -14,6 +14,7 @@ public sealed class AvailabilityQuorumTests(ShortDeadlinesLab lab) : IClassFixtu
     public async Task No_standby_replaces_a_primary_that_has_acknowledged_commits_alone()
     {
         var nodes = await lab.SettledNodesAsync();
+        await lab.UntilAllSynchronousAsync();
         var history = await lab.Cluster.GetHistoryAsync(Token);
         await lab.PowerOffAsync(nodes[1..]);
         await lab.InsertAsync(nodes[0], "alone", 300);

@@ -28,11 +28,11 @@ public sealed class LostHostTests
     [Fact(Explicit = true)]
     public async Task On_the_network_of_the_hosts()
     {
-        var options = new HostedClusterOptions { Agent = TestAgent.Path };
+        var options = new HostedClusterOptions { KeptLogs = TestResults.Logs };
         var network = HubTest.OpenNetwork();
         await using var cluster = new HostCluster(network, EtcdLayout.Shared, options);
         await cluster.StartAsync(Token);
-        var old = await WaitUntilSoundAsync(cluster);
+        var old = await UntilHealthyAsync(cluster);
 
         // The worst case: etcd elects a leader of its own then, and starts every lease anew.
         await EtcdLeader.MoveToAsync(cluster.EtcdHosts, cluster.Host(old), Token);
@@ -50,46 +50,17 @@ public sealed class LostHostTests
 
         await cluster.UndoAsync();
         await cluster.Host(old).PlugAsync();
-        Assert.Equal(next, await WaitUntilSoundAsync(cluster));
+        Assert.Equal(next, await UntilHealthyAsync(cluster));
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
     }
 
-    /// <summary>Until one node is the primary and the others stream from it on its timeline; its name.</summary>
-    private static async Task<string> WaitUntilSoundAsync(HostCluster cluster)
+    /// <summary>Returns the primary.</summary>
+    private static async Task<string> UntilHealthyAsync(HostCluster cluster)
     {
-        var (primary, seen) = ("", "");
-        try
-        {
-            await Poll.UntilAsync(
-                "the cluster is sound",
-                async () =>
-                {
-                    try
-                    {
-                        var nodes = await cluster.Client.GetNodesAsync(Token);
-                        seen = string.Join("; ", nodes.Select(n => $"{n.Name} {n.Role} {n.State} {n.Evidence}"));
-                        primary = nodes.SingleOrDefault(n => n is { Role: NodeRole.Primary, State: NodeState.Running })?.Name ?? "";
-                        return nodes.Count(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary)
-                            == nodes.Count - 1
-                            && nodes.Select(n => n.Timeline).Distinct().Count() == 1
-                            && nodes.Count(n => n.SyncState == SyncState.Quorum) == nodes.Count - 1
-                            && await PrimaryAsync(cluster) == primary;
-                    }
-                    catch (PgClusterException e)
-                    {
-                        seen = e.Message;
-                        return false;
-                    }
-                },
-                TimeSpan.FromSeconds(150));
-        }
-        catch (TimeoutException e)
-        {
-            throw new TimeoutException($"{e.Message} Last seen: {seen}", e);
-        }
-
-        return primary;
+        var (roles, problem, _) = await cluster.WaitUntilSoundAsync(TimeSpan.FromSeconds(150), Token);
+        Assert.True(roles is not null, problem);
+        return roles.Primary;
     }
 
     private static async Task<string?> PrimaryAsync(HostCluster cluster)
