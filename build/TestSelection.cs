@@ -103,6 +103,8 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
         return queries.Count == 0
             ? null
             : [
+                // Without this option, the filters ignore the traits of a theory's rows.
+                "-preEnumerateTheories",
                 .. queries.SelectMany(q => (string[])["-filter", q]),
                 .. ShortLeases ? ["-parallelMode", "none"] : Array.Empty<string>(),
                 .. Depth == TestDepth.Soak ? ["-explicit", "on"] : Array.Empty<string>()

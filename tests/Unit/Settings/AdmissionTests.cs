@@ -34,9 +34,11 @@ public sealed class AdmissionTests
 
     private static Gen<string[]> Files => Rules("reject", "reject", "trust", "cert", "scram-sha-256").ArrayOf();
 
-    [Fact]
-    public void A_rejection_at_any_position_admits_no_login_and_changes_no_method() =>
-        RejectionsOnlyRefuse(ManagedAccess.Compose).Verify(300, largestSize: 6);
+    [Theory]
+    [InlineData(40)]
+    [InlineData(300, Traits = ["Run", "all"])]
+    public void A_rejection_at_any_position_admits_no_login_and_changes_no_method(int cases) =>
+        RejectionsOnlyRefuse(ManagedAccess.Compose).Verify(cases, largestSize: 6);
 
     [Fact]
     public void The_order_of_an_old_agent_violates_that_property() => Assert.Contains(
