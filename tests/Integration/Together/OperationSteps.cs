@@ -24,10 +24,7 @@ internal static class OperationSteps
         new("drain of the node", DrainAsync) { MovesPrimary = true },
         new("maintenance mode", SuspendClusterAsync),
         new("setting with a reload", s => ChangeAsync(s, SettingsLab.Set(("work_mem", s.Lab.WorkMem = $"{5 + s.Number}MB")))),
-        new("setting with a restart", s => ChangeAsync(s, SettingsLab.Set(("max_connections", $"{200 + (s.Number % 7)}"))))
-        {
-            MovesPrimary = true,
-        },
+        new("setting with a restart", AlternateMaxConnectionsAsync) { MovesPrimary = true },
         new("access rule", s => ChangeAsync(s, new() { AddRules = [$"host all all 127.9.{s.Number / 256}.{s.Number % 256}/32 reject"] })),
         new("option of the node", SetWeightAsync),
         new("reload of the node's agent", s => ReloadAsync(s.Lab, "agent-" + s.Node)),
@@ -55,6 +52,9 @@ internal static class OperationSteps
     private static Task FailOverAsync(Scene s) => RunAsync(s.Lab.Cluster.PrepareAsync(FailoverOf(s), Token));
 
     private static Task ChangeAsync(Scene s, SettingsRequest request) => RunAsync(s.Lab.Cluster.PrepareAsync(request, Token));
+
+    private static async Task AlternateMaxConnectionsAsync(Scene s) => await ChangeAsync(
+        s, SettingsLab.Set(("max_connections", await s.Lab.SqlAsync(s.Primary, "SHOW max_connections") == "210" ? "205" : "210")));
 
     private static Task ReinitializeAsync(Scene s) =>
         RunAsync(s.Lab.Cluster.PrepareAsync(new RepairRequest { Node = s.Standby, Method = RepairMethod.Clone }, Token));
