@@ -90,6 +90,18 @@ public sealed class ScheduleTests(TopologyLab lab)
             .Message,
         StringComparison.Ordinal);
 
+    [Fact]
+    public async Task A_time_that_passes_during_the_checks_is_accepted()
+    {
+        var nodes = await lab.ResetAsync();
+        using var delayingChecks = lab.Hang(nodes[2]);
+
+        var (planned, _) = await lab.Cluster.PlanScheduleAsync(
+            new RestartRequest { Nodes = [nodes[1]] }, TimeProvider.System.GetUtcNow().AddSeconds(1), Token);
+
+        Assert.True(planned.At < TimeProvider.System.GetUtcNow(), "the checks did not wait for the hung server");
+    }
+
     private async Task<ScheduledOperation> AddAsync(Task<(ScheduledOperation Operation, IReadOnlyList<PreflightCheck> Obstacles)> planning)
     {
         var (operation, _) = await planning;
