@@ -51,6 +51,8 @@ public sealed class LostHostTests
         await cluster.UndoAsync();
         await cluster.Host(old).PlugAsync();
         Assert.Equal(next, await UntilHealthyAsync(cluster));
+        await Poll.UntilAsync("both standbys are synchronous", async () =>
+            (await cluster.Client.GetNodesAsync(Token)).Count(n => n.SyncState == SyncState.Quorum) == 2);
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
     }
