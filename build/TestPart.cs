@@ -21,6 +21,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("planted-bugs", "PlantedBugs"),
         new("adapters", "Etcd", "Grpc", "Handoff", "Leadership", "Measurement", "PgBouncer", "Playground", "Postgres"),
         new("failover", "Failover"),
+        new("fencing", "Dependencies", "Fencing"),
         new("maintenance", "Applications", "Maintenance", "Operations"),
         ShortLeases,
         new("topology", "Membership", "Topology"),

@@ -72,7 +72,7 @@ internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
     public async Task<double> BackUpAsync(CancellationToken cancellationToken)
     {
         var clock = Stopwatch.StartNew();
-        await _cluster.BackUpAsync(BackupType.Full, null, cancellationToken);
+        await _cluster.Backups.BackUpAsync(BackupType.Full, null, cancellationToken);
         return clock.Elapsed.TotalSeconds;
     }
 
@@ -83,7 +83,7 @@ internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
         var request = new RestoreRequest { To = target, SideServer = true, Actor = Actor };
         await SucceedAsync(await _cluster.PrepareAsync(request, null, cancellationToken), cancellationToken);
         var seconds = clock.Elapsed.TotalSeconds;
-        await _cluster.CompleteRestoreAsync(cancellationToken);
+        await _cluster.Backups.CompleteRestoreAsync(cancellationToken);
         return seconds;
     }
 

@@ -112,6 +112,19 @@ internal sealed partial class ClusterConnection
     public async Task<bool> IsInitializedAsync(CancellationToken cancellationToken) =>
         await _store.GetAsync(StoreKeys.Cluster, cancellationToken) is not null;
 
+    /// <param name="progress">Receives the progress of the recovery.</param>
+    public async Task<PlannedRestore> PrepareAsync(RestoreRequest request, IProgress<string>? progress,
+        CancellationToken cancellationToken) => new(
+        await PlanAsync(
+            cluster => new RestoreOperation(cluster, request, _time.LocalTimeZone)
+            {
+                Progress = progress, Certificate = CertificateNames.Read(_file.Tls.CertFile),
+            },
+            needs: (ManagerCapability.ServerControl, BackupClient.Subject, ManagerTask.Other), cancellationToken));
+
+    public Task<IOperation<IReadOnlyList<SettingChange>>> PrepareAsync(SettingsRequest request, CancellationToken cancellationToken) =>
+        Settings.PrepareAsync(request, cancellationToken);
+
     private async Task<T> PlanAsync<T>(
         Func<ClusterScope, T> make, (ManagerCapability Capability, string What, ManagerTask Task)? needs,
         CancellationToken cancellationToken)
@@ -127,5 +140,5 @@ internal sealed partial class ClusterConnection
         return operation;
     }
 
-    private string Named(string typed) => _sites.Last.Config.NodeNamed(typed);
+    internal string Named(string typed) => _sites.Last.Config.NodeNamed(typed);
 }

@@ -38,6 +38,16 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
 
     public string Name => _file.Name;
 
+    public BackupClient Backups => new(this, _sites);
+
+    public DaemonClient Daemons => new(_sites);
+
+    public PoolerClient Poolers => new(_file, _sites, _time);
+
+    public ScheduleClient Schedule => new(this, _sites, _store);
+
+    public SettingsClient Settings => new(this, _sites, _store);
+
     public ClusterManager Manager => _file.Manager;
 
     /// <summary>False when the nodes are read from the manager instead of the configuration.</summary>
@@ -173,81 +183,6 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Every pooler, configured or registered; one that does not answer is a row with a state.</summary>
     public async Task<IReadOnlyList<PoolerInfo>> GetPoolersAsync(CancellationToken cancellationToken) =>
         [.. (await (await _sites.NowAsync(cancellationToken)).Observer.ObservePoolersAsync(cancellationToken)).Select(p => p.Pooler)];
-
-    /// <summary>Pauses a pooler under a lease of its own.</summary>
-    /// <param name="pooler">A row of <see cref="GetPoolersAsync"/>.</param>
-    /// <param name="holder">user@host of who asks.</param>
-    /// <param name="timeout">For the paused state; null for failover.pause_timeout.</param>
-    /// <param name="expiry">When the keeper resumes by itself; null for failover.pause_expiry.</param>
-    public async Task<PauseLease> SuspendPoolerAsync(
-        PoolerInfo pooler, string holder, TimeSpan? timeout, TimeSpan? expiry, CancellationToken cancellationToken)
-    {
-        var keeper = _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper);
-        var id = Guid.CreateVersion7(_time.GetUtcNow()).ToString("n");
-        try
-        {
-            return await keeper.PauseAsync(
-                id, holder, timeout ?? _file.Failover.PauseTimeout, expiry ?? _file.Failover.PauseExpiry, cancellationToken);
-        }
-        catch (OperationCanceledException)
-        {
-            // The caller is gone; whether the pause came to be is not known.
-            using var budget = new CancellationTokenSource(_file.Failover.ResumeTimeout, _time);
-            await ((Task)keeper.ResumeAsync(id, budget.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            throw;
-        }
-    }
-
-    /// <summary>Resumes a pooler; true when it was paused.</summary>
-    /// <param name="pooler">A row of <see cref="GetPoolersAsync"/>.</param>
-    /// <param name="leaseId">Only if this lease holds it; null for whichever does.</param>
-    public Task<bool> ResumePoolerAsync(PoolerInfo pooler, string? leaseId, CancellationToken cancellationToken) =>
-        _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).ResumeAsync(leaseId, cancellationToken);
-
-    /// <summary>What a restart of a pooler under its clients would find; changes nothing.</summary>
-    /// <param name="pooler">A row of <see cref="GetPoolersAsync"/>.</param>
-    /// <param name="mayDrop">Whether clients that PgBouncer does not hand over, those under TLS, may be dropped.</param>
-    /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PreflightFailed"/> and others: it may not, and what to do instead.
-    /// </exception>
-    public Task<PoolerRestart> PlanPoolerRestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
-        _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: true, cancellationToken);
-
-    /// <summary>
-    /// Has a new process of the same program take a pooler's connections over from the running one. What was begun comes to its end, also
-    /// when the caller goes away.
-    /// </summary>
-    /// <inheritdoc cref="PlanPoolerRestartAsync"/>
-    /// <exception cref="PgClusterException">
-    /// As <see cref="PlanPoolerRestartAsync"/>; <see cref="Reason.LockHeld"/>: it is paused; <see cref="Reason.RolledBack"/>: the old
-    /// process goes on; <see cref="Reason.NeedsOperator"/>: no process does.
-    /// </exception>
-    public Task<PoolerRestart> RestartPoolerAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
-        _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);
-
-    /// <summary>
-    /// The daemons of the cluster: those of every machine whose agent, or whose proxy with an address, answers. Silent has an error for
-    /// each that does not.
-    /// </summary>
-    public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> GetDaemonsAsync(
-        CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken)).Daemons.ListAsync(cancellationToken);
-
-    /// <summary>Starts a daemon's program to see whether it could take over from it; the daemon goes on.</summary>
-    public async Task<DaemonRehearsal> RehearseDaemonAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken)).Daemons.RehearseAsync(daemon, cancellationToken);
-
-    /// <summary>Lets a daemon end, and returns when it has.</summary>
-    /// <param name="daemon">As <see cref="GetDaemonsAsync"/> had it.</param>
-    /// <param name="drain">How long what its clients have begun may go on; null to end it as a SIGTERM does.</param>
-    /// <param name="timeout">How long it may take to end after that.</param>
-    /// <param name="cancellationToken">Ends the wait; the daemon ends all the same.</param>
-    /// <exception cref="PgClusterException">
-    /// It was not told, and goes on: <see cref="Reason.PlanStale"/>, <see cref="Reason.NotSupportedHere"/>,
-    /// <see cref="Reason.AccessDenied"/>. It was told, and has not ended in time: <see cref="Reason.StepTimeout"/>.
-    /// </exception>
-    public async Task StopDaemonAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken)).Daemons.StopAsync(daemon, drain, timeout, cancellationToken);
 
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
     /// <param name="actor">user@host of who asks.</param>
@@ -392,7 +327,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
 
     /// <summary>Refuses a request that needs a capability which the cluster's manager lacks.</summary>
     /// <param name="what">The request, as a noun phrase.</param>
-    private void Require(ManagerCapability capability, string what, ManagerTask task = ManagerTask.Other)
+    internal void Require(ManagerCapability capability, string what, ManagerTask task = ManagerTask.Other)
     {
         if (!Manager.Has(capability))
         {

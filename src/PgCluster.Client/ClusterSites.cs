@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Client;
 
 /// <summary>
-/// The cluster as its nodes are now: looks at the members in the store before each use. While the store does not answer, the nodes are
+/// The cluster as its nodes are now: reads its members and its policy before each use. While the store does not answer, the nodes are
 /// those that were known last, and it is not asked again for a moment, so that whoever can do without it does not wait each time.
 /// </summary>
 internal sealed class ClusterSites : IAsyncDisposable
@@ -19,7 +19,7 @@ internal sealed class ClusterSites : IAsyncDisposable
 
     // A call that began with the nodes before goes on with them.
     private readonly List<ClusterSite> _all = [];
-    private long _revision = Members.Unread.Revision;
+    private IReadOnlyDictionary<string, string>? _policy;
     private long? _silentSince;
     private long? _refreshedAt;
 
@@ -49,13 +49,12 @@ internal sealed class ClusterSites : IAsyncDisposable
             await RefreshAsync(cancellationToken);
             var members = await ReadAsync(cancellationToken);
             _silentSince = members is null ? _time.GetTimestamp() : null;
-            if (members is null || members.Revision == _revision)
+            if (members is null)
             {
                 return Last;
             }
 
-            _revision = members.Revision;
-            var config = MemberOverlay.Apply(_file, members);
+            var config = ClusterPolicy.Apply(_policy, MemberOverlay.Apply(_file, members));
             if (!config.Equals(Last.Config))
             {
                 Last = new ClusterSite(config, _store, _time);
@@ -104,12 +103,17 @@ internal sealed class ClusterSites : IAsyncDisposable
         _refreshedAt = _time.GetTimestamp();
     }
 
+    private async Task ReadPolicyAsync(CancellationToken cancellationToken) =>
+        _policy = (await ClusterState.ReadAsync(_store, _file, cancellationToken)).Policy;
+
     private async Task<Members?> ReadAsync(CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
         try
         {
-            return await Members.ReadAsync(_store, budget.Token);
+            var members = Members.ReadAsync(_store, budget.Token);
+            await ReadPolicyAsync(budget.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return await members;
         }
         catch (PgClusterException)
         {

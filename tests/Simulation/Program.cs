@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using PgCluster.Tests.Simulation.Contracts;
 using PgCluster.Tests.Simulation.Faults;
-using PgCluster.Tests.Simulation.Known;
 
 namespace PgCluster.Tests.Simulation;
 
@@ -13,7 +12,6 @@ internal static class Program
           run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
           trace SEED [SCENARIO]        runs one seed, or a scripted scenario with it, and prints the trace
           scenarios SEEDS [NAME...]    runs the scripted scenarios, or the named ones, with seeds 1 to SEEDS
-          known                        verifies that the scenario of each known fault still fails
           contract NAME                runs a contract against the simulated servers
         """;
 
@@ -33,8 +31,6 @@ internal static class Program
                 return PrintTrace(seed, regression) ? 0 : 1;
             case ("scenarios", [> 0 and var seeds, ..]) when args[2..].All(name => Find(name) is not null):
                 return RunScenarios((int)seeds, args.Length > 2 ? [.. args[2..].Select(name => Find(name)!)] : Regression.All);
-            case ("known", []):
-                return RunKnownFaults();
             case ("contract", [_]):
                 return RunContract(args[1]);
             default:
@@ -43,24 +39,18 @@ internal static class Program
         }
     }
 
-    private static Regression? Find(string name) =>
-        Regression.All.Concat(KnownFaults.All.Select(known => known.Scenario)).FirstOrDefault(r => r.Fault.Name == name);
+    private static Regression? Find(string name) => Regression.All.FirstOrDefault(r => r.Fault.Name == name);
 
     private static int Run(long first, long count, long mostFailures)
     {
         var (clock, simulated, seed) = (Stopwatch.StartNew(), TimeSpan.Zero, first);
-        var (failures, known, commits, needOperator) = (0, 0, 0L, 0);
+        var (failures, commits, needOperator) = (0, 0L, 0);
         for (; seed < first + count && failures < mostFailures; seed++)
         {
             var result = RunResult.Of(seed, traces: false);
             (simulated, commits) = (simulated + result.Length, commits + result.Scenario.Commits);
             needOperator += result.Scenario.NeedsOperator ? 1 : 0;
-            if (result.Known is { } fault)
-            {
-                known++;
-                Console.WriteLine($"seed {seed} shows the known fault {fault.Name}");
-            }
-            else if (result.Failure is { } failure)
+            if (result.Failure is { } failure)
             {
                 failures++;
                 _ = mostFailures == 1 && PrintTrace(seed);
@@ -70,13 +60,12 @@ internal static class Program
 
         var cpu = Process.GetCurrentProcess().TotalProcessorTime;
         Console.WriteLine(
-            $"{seed - first} seeds, {failures} failed, {known} with a known fault, {needOperator} left to an operator; {commits} commits; "
+            $"{seed - first} seeds, {failures} failed, {needOperator} left to an operator; {commits} commits; "
             + $"{simulated.TotalHours:0.0} simulated hours in {clock.Elapsed.TotalSeconds:0.0} s ({cpu.TotalSeconds:0.0} s of "
             + $"processor time)");
         return failures == 0 ? 0 : 1;
     }
 
-    /// <summary>No known fault excuses the failure of a scripted scenario.</summary>
     private static int RunScenarios(int seeds, IReadOnlyList<Regression> scenarios)
     {
         var failures = 0;
@@ -95,15 +84,6 @@ internal static class Program
 
         Console.WriteLine($"{scenarios.Count} scenarios, {failures} failed");
         return failures == 0 ? 0 : 1;
-    }
-
-    private static int RunKnownFaults()
-    {
-        var missing = KnownFaults.All
-            .Where(known => Enumerable.Range(1, 20).All(seed => RunResult.Of(seed, traces: false, known.Scenario).Known != known)).ToList();
-        missing.ForEach(known => Console.WriteLine($"{known.Name} no longer occurs; if it is fixed, move its scenario to Regression.All"));
-        Console.WriteLine($"{KnownFaults.All.Count} known faults, {missing.Count} not reproduced");
-        return missing.Count == 0 ? 0 : 1;
     }
 
     private static int RunContract(string name)
@@ -127,11 +107,6 @@ internal static class Program
         var result = RunResult.Of(seed, traces: true, regression);
         Console.WriteLine(string.Join('\n', result.Trace));
         Console.WriteLine($"seed {seed}, fingerprint {result.Fingerprint:x16}: {result.Failure ?? "passed"}");
-        if (result.Known is { } known)
-        {
-            Console.WriteLine($"the cause is the known fault {known.Name}");
-        }
-
-        return result.Failure is null || (regression is null && result.Known is not null);
+        return result.Failure is null;
     }
 }

@@ -10,7 +10,8 @@ namespace PgCluster.Adapters.Backups;
 /// A temporary server on a restored backup. It has a configuration of its own, so it never archives, streams or runs subscriptions. By
 /// default it listens only on a socket in a private directory.
 /// </summary>
-internal sealed class RecoveryServer(ServerInstance server, string directory, string restoreCommand) : IAsyncDisposable
+/// <param name="home">The private directory of a server that another process has started; null to create one.</param>
+internal sealed class RecoveryServer(ServerInstance server, string directory, string restoreCommand, string? home = null) : IAsyncDisposable
 {
     // A recovery also pauses when the WAL raises a limit such as max_connections. Only the log shows which pause it is.
     private const string ReachedTarget = "pausing at the end of recovery";
@@ -20,7 +21,7 @@ internal sealed class RecoveryServer(ServerInstance server, string directory, st
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromMinutes(1);
 
     // Not next to the data directory: the path of a socket has at most 107 bytes.
-    private readonly string _home = Directory.CreateTempSubdirectory("pgcluster-restore-").FullName;
+    private readonly string _home = home ?? Directory.CreateTempSubdirectory("pgcluster-restore-").FullName;
     private readonly Dictionary<string, PostgresConnection> _databases = [];
     private Task _exit = Task.CompletedTask;
     private long _logOffset;
@@ -99,7 +100,11 @@ internal sealed class RecoveryServer(ServerInstance server, string directory, st
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         await CloseSessionsAsync();
-        DataDirectoryProcesses.FindPostmaster(directory)?.Signal(UnixSignal.Interrupt);
+        if (DataDirectoryProcesses.FindPostmaster(directory) is { } postmaster && postmaster.Signal(UnixSignal.Interrupt))
+        {
+            await postmaster.WaitForExitAsync(server.Time, cancellationToken);
+        }
+
         await _exit.WaitAsync(cancellationToken);
     }
 

@@ -16,10 +16,11 @@ internal sealed class RestoredCopy : IRestoredCopy
     private IReadOnlyList<string> _skipped = [];
 
     /// <param name="access">Null for a server that accepts no TCP connections.</param>
-    internal RestoredCopy(ServerInstance server, PgBackRest engine, RestorePlaces places, SideServerAccess? access, int port)
+    internal RestoredCopy(
+        ServerInstance server, PgBackRest engine, RestorePlaces places, SideServerAccess? access, int port, string? home = null)
     {
         (_server, _engine, _places) = (server, engine, places);
-        Recovery = new RecoveryServer(server, places.Data.Copy, engine.RestoreCommandIn(places.Data.Copy))
+        Recovery = new RecoveryServer(server, places.Data.Copy, engine.RestoreCommandIn(places.Data.Copy), home)
         {
             Port = port,
             Settings = access?.Settings ?? new Dictionary<string, string>(),
@@ -33,6 +34,10 @@ internal sealed class RestoredCopy : IRestoredCopy
             },
         };
     }
+
+    internal RestoredCopy(ServerInstance server, PgBackRest engine, RestorePlaces places, SideServerRecord adopted)
+        : this(server, engine, places, null, adopted.Server.Port, adopted.Home) =>
+        (Server, _skipped) = (adopted.Server, adopted.SkippedHistories);
 
     public RestoredServer Server { get => field ?? throw new InvalidOperationException("the recovery has not run yet"); private set; }
 
@@ -78,6 +83,8 @@ internal sealed class RestoredCopy : IRestoredCopy
         _places.PreparedFor = restoreId;
         return (data.Control.Timeline, data.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture));
     }
+
+    public SideServerRecord Describe() => new(Server, Recovery.SocketDirectory, _skipped);
 
     public void Keep() => _isKept = true;
 

@@ -62,6 +62,11 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
             cancellationToken);
     }
 
+    public IRestoredCopy? Adopt(SideServerRecord record) =>
+        Directory.Exists(record.Home) && DataDirectoryProcesses.FindPostmaster(_places.Data.Copy) is not null
+            ? new RestoredCopy(server, engine, _places, record)
+            : null;
+
     public async Task RemoveCopyAsync(CancellationToken cancellationToken)
     {
         await engine.KillLeftoversAsync(_places.Data.Work, cancellationToken);

@@ -84,11 +84,10 @@ internal static class GrpcConnection
     private static async ValueTask<Stream> ConnectAsync(
         SocketsHttpConnectionContext context, Renewable<SslClientAuthenticationOptions>? ssl, CancellationToken cancellationToken)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        var socket = await KnownHost.Of(context.DnsEndPoint.Host).ConnectAsync(context.DnsEndPoint.Port, cancellationToken);
         SslStream? secured = null;
         try
         {
-            await socket.ConnectAsync(context.DnsEndPoint, cancellationToken);
             var stream = new NetworkStream(socket, ownsSocket: true);
             if (ssl is null)
             {

@@ -110,6 +110,23 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         }
     }
 
+    public async Task ConfirmAsync(int postmaster, CancellationToken cancellationToken)
+    {
+        var began = _time.GetTimestamp();
+        while (ProcessIdentity.Find(postmaster) is { IsRunning: true } expected && _file.Postmaster != expected)
+        {
+            if (_time.GetElapsedTime(began) > StartTimeout)
+            {
+                throw new PgClusterException(Reason.NotSupportedHere, string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"the software watchdog does not find postmaster {postmaster} in {_dataDirectory}; restart PostgreSQL on this node"));
+            }
+
+            _file.IsSearchRequested = true;
+            await Task.Delay(Poll, _time, cancellationToken);
+        }
+    }
+
     public void Arm(TimeSpan fromNow) => _file.Deadline = DeadlineIn(fromNow);
 
     public void FreezeAfter(TimeSpan? fromNow) => _file.FreezeDeadline = fromNow is { } left ? DeadlineIn(left) : 0;

@@ -25,6 +25,7 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     private const int CurrentPidAt = 536;
     private const int PostmasterPidAt = 544;
     private const int PostmasterStartTicksAt = 552;
+    private const int IsSearchRequestedAt = 560;
     private const int LongestDevice = 255;
 
     private readonly MemoryMappedFile _file;
@@ -113,6 +114,13 @@ internal sealed class SoftwareWatchdogFile : IDisposable
             _view.Write(StartTicksAt, value.StartTicks);
             _view.Write(PidAt, (long)value.Pid);
         }
+    }
+
+    /// <summary>True while the agent waits for <see cref="Postmaster"/>. A disarmed software watchdog searches only on request.</summary>
+    internal bool IsSearchRequested
+    {
+        get => _view.ReadBoolean(IsSearchRequestedAt);
+        set => _view.Write(IsSearchRequestedAt, value);
     }
 
     /// <summary>The postmaster that the software watchdog found last. It may have exited.</summary>

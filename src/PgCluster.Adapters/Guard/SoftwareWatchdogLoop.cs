@@ -43,11 +43,12 @@ internal static class SoftwareWatchdogLoop
         {
             watchdog.Turn(file, BootClock.NowNanoseconds);
             var deadline = file.Deadline;
-            if (deadline > 0 && server.Track() is { } postmaster && file.Postmaster != postmaster)
+            if ((deadline > 0 || file.IsSearchRequested) && server.Track() is { } postmaster && file.Postmaster != postmaster)
             {
                 file.Postmaster = postmaster;
             }
 
+            file.IsSearchRequested = false;
             var left = TimeSpan.FromTicks((deadline - BootClock.NowNanoseconds) / 100);
             if (deadline > 0 && left <= TimeSpan.Zero)
             {

@@ -51,14 +51,13 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     public async Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit(config.Postgres.ConnectTimeout, time, cancellationToken);
-        using var client = new TcpClient();
         try
         {
-            await client.ConnectAsync(host, port, budget.Token);
+            using var socket = await KnownHost.Of(host).ConnectAsync(port, budget.Token);
 
             // A GSSENCRequest: every PostgreSQL answers it with one byte before any login, also one that is starting up.
             // After an SSLRequest, a server with ssl = on would log the closed connection.
-            var stream = client.GetStream();
+            await using var stream = new NetworkStream(socket);
             await stream.WriteAsync(new byte[] { 0, 0, 0, 8, 0x04, 0xD2, 0x16, 0x30 }, budget.Token);
             return await stream.ReadAsync(new byte[1], budget.Token) == 1;
         }
@@ -76,10 +75,9 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
             return false;
         }
 
-        using var client = new TcpClient();
         try
         {
-            await client.ConnectAsync(agent.Host, agent.Port, cancellationToken);
+            using var socket = await KnownHost.Of(agent.Host).ConnectAsync(agent.Port, cancellationToken);
             return true;
         }
         catch (SocketException e)

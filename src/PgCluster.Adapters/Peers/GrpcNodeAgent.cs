@@ -20,9 +20,8 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         return Read(answer.StatusJson);
     }
 
-    public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken) =>
-        agent.VouchAsync(new VouchRequest { Leader = leader, Term = term, StoreIsFull = storeIsFull }, cancellationToken: cancellationToken)
-            .ResponseAsync;
+    public Task PromiseAsync(PromiseRequest request, CancellationToken cancellationToken) =>
+        agent.VouchAsync(PeerMessages.ToWire(request), cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken)
     {

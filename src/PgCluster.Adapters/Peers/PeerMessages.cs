@@ -8,6 +8,24 @@ namespace PgCluster.Adapters.Peers;
 /// <summary>Turns records into messages of the wire and back.</summary>
 internal static class PeerMessages
 {
+    public static Wire.VouchRequest ToWire(PromiseRequest request) => new()
+    {
+        Leader = request.Leader,
+        Term = request.Term,
+        StoreIsFull = request.StoreIsFull,
+        LengthMs = (long)Math.Ceiling(request.Length?.TotalMilliseconds ?? 0),
+        Timeline = request.Position?.Timeline ?? 0,
+        Lsn = request.Position?.Lsn.Value ?? 0,
+        HasFailed = request.HasFailed,
+    };
+
+    public static PromiseRequest FromWire(Wire.VouchRequest request) => new(request.Leader, request.Term, request.StoreIsFull)
+    {
+        Length = request.LengthMs > 0 ? TimeSpan.FromMilliseconds(request.LengthMs) : null,
+        Position = request.Timeline > 0 ? new(request.Timeline, new(request.Lsn)) : null,
+        HasFailed = request.HasFailed,
+    };
+
     /// <summary>A promotion as it travels.</summary>
     public static Wire.PromoteResponse ToWire(Promotion promotion)
     {

@@ -16,6 +16,10 @@ internal sealed class DurabilityProbe
             FROM pg_db_role_setting o CROSS JOIN unnest(o.setconfig) c
               LEFT JOIN pg_roles a ON a.oid = o.setrole LEFT JOIN pg_database d ON d.oid = o.setdatabase
             WHERE starts_with(lower(c), 'synchronous_commit=') AND a.rolcanlogin IS NOT FALSE AND d.datallowconn IS NOT FALSE),
+          'subscriptions', (SELECT json_agg(json_build_object('name', subname, 'database', datname, 'value', subsynccommit)
+              ORDER BY datname, subname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE subenabled),
+          'pglogical', (SELECT current_setting('pglogical.synchronous_commit', true) FROM pg_replication_origin
+            WHERE starts_with(roname, 'pgl_') LIMIT 1),
           'senders', (SELECT json_agg(json_build_object('name', application_name,
               'slot', (SELECT min(slot_name::text) FROM pg_replication_slots WHERE active_pid = p.pid)))
             FROM pg_stat_replication p WHERE sync_priority > 0 AND state = 'streaming' AND flush_lsn IS NOT NULL))
@@ -49,6 +53,13 @@ internal sealed class DurabilityProbe
             .Where(o => o.Value is not null)
             .Select(o => DurabilityGap.SessionCommit(o.Value!, o.Role, o.Database))
             .ToArray();
+
+        // An apply worker confirms a commit to its publisher under a setting of its own, whose default is off.
+        var subscriptions = ProbeQuery.Rows(facts, "subscriptions")
+            .Select(s => Weak(Text(s, "value")!) is { } value
+                ? DurabilityGap.Subscription(Text(s, "name")!, Text(s, "database")!, value)
+                : null)
+            .OfType<string>();
         var senders = ProbeQuery.Rows(facts, "senders").Select(s => (Text(s, "name")!, Text(s, "slot"))).ToArray();
         string?[] found =
         [
@@ -56,6 +67,8 @@ internal sealed class DurabilityProbe
             commit is not null && Weak(commit) is { } weak ? DurabilityGap.ServerCommit(weak) : null,
             .. overrides.Take(MostOverrides),
             overrides.Length > MostOverrides ? DurabilityGap.MoreCommitSettings : null,
+            .. subscriptions.Take(MostOverrides),
+            facts.TryGetProperty("pglogical", out var pglogical) && pglogical.GetString() == "off" ? DurabilityGap.Pglogical : null,
             .. status.Role == NodeRole.Primary ? JudgeSenders(senders, status) : [],
         ];
         string[] gaps = [.. found.OfType<string>()];

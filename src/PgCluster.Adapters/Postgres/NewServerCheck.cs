@@ -52,9 +52,9 @@ internal sealed class NewServerCheck(ServerInstance server)
                 CultureInfo.InvariantCulture, $"CREATE ROLE {Identifier(ReplicationRole)} LOGIN REPLICATION{Password(ReplicationRole)}\n");
         }
 
-        if (server.Options.Database != "postgres")
+        if (server.Database.Configured != "postgres")
         {
-            statements.Append(CultureInfo.InvariantCulture, $"CREATE DATABASE {Identifier(server.Options.Database)}\n");
+            statements.Append(CultureInfo.InvariantCulture, $"CREATE DATABASE {Identifier(server.Database.Configured)}\n");
         }
 
         return statements.ToString();

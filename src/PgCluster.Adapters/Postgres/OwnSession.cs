@@ -27,6 +27,8 @@ internal static class OwnSession
 
         // Nobody puts functions of his own in the place of those that are called here, as the superuser.
         "search_path=pg_catalog",
+        "role=none",
+        "local_preload_libraries=",
         "DateStyle=ISO",
         "IntervalStyle=postgres",
     }.Select(setting => "-c " + setting.Replace(" ", "\\ ", StringComparison.Ordinal)));

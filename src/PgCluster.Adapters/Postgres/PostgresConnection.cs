@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Data;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
@@ -18,24 +19,25 @@ internal sealed class PostgresConnection : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Func<bool>? _isGone;
-    private readonly NpgsqlDataSource _source;
-    private readonly Func<NpgsqlDataSource>? _withoutTls;
+    private readonly MaintenanceDatabase? _database;
+    private readonly NpgsqlConnectionStringBuilder _settings;
+    private readonly string _passFile;
+    private readonly ConcurrentDictionary<(string Host, string Database), Lazy<NpgsqlDataSource>> _pools = new();
 
+    /// <param name="database">Chooses the database; null for that of <paramref name="options"/>.</param>
     internal PostgresConnection(
         LocalPostgresOptions options, TimeProvider time, ILogger logger, string applicationName = ApplicationName, string? passFile = null,
-        Func<bool>? isGone = null, bool isElsewhere = false)
+        Func<bool>? isGone = null, bool isElsewhere = false, MaintenanceDatabase? database = null)
     {
-        _options = options;
+        (_options, _database, _passFile) = (options, database, passFile ?? options.PassFile);
         _isGone = isGone;
         _time = time;
         _logger = logger;
         var seconds = Math.Max(1, (int)Math.Ceiling(options.ConnectTimeout.TotalSeconds));
-        var settings = new NpgsqlConnectionStringBuilder
+        _settings = new NpgsqlConnectionStringBuilder
         {
-            Host = options.Host,
             Port = options.Port,
             Username = options.User,
-            Database = options.Database,
             ApplicationName = applicationName,
             Options = OwnSession.Options,
             Timeout = seconds,
@@ -58,26 +60,18 @@ internal sealed class PostgresConnection : IAsyncDisposable
         };
         if (isElsewhere || options.IsRemote)
         {
-            options.Proof.Apply(ConnectionInfo.Empty, LibpqEnvironment.Current, settings);
+            options.Proof.Apply(ConnectionInfo.Empty, LibpqEnvironment.Current, _settings);
         }
-
-        _source = Build(settings.ConnectionString, Password);
-        if (settings.SslMode == SslMode.Allow)
-        {
-            settings.SslMode = SslMode.Disable;
-            _withoutTls = () => Build(settings.ConnectionString, Password);
-        }
-
-        // Never null: the driver would then read the file itself, and it throws at lines that libpq skips.
-        string Password() => options.Password
-            ?? PasswordFile.Lookup(passFile ?? options.PassFile, options.Host, options.Port, options.Database, options.User)
-            ?? throw new NpgsqlException(string.Create(
-                CultureInfo.InvariantCulture,
-                $"no password was found for {options.Host}:{options.Port}:{options.Database}:{options.User}; add it to the password file"));
     }
 
     /// <summary>Closes pooled connections: after a stop none of them leads anywhere.</summary>
-    internal void Forget() => _source.Clear();
+    internal void Forget()
+    {
+        foreach (var pool in _pools.Values)
+        {
+            pool.Value.Clear();
+        }
+    }
 
     /// <summary>Opens a connection of its own for something that polls.</summary>
     internal async Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken)
@@ -85,7 +79,8 @@ internal sealed class PostgresConnection : IAsyncDisposable
         using var deadline = new TimeLimit(_options.ConnectTimeout, _time, cancellationToken);
         try
         {
-            return await OpenPooledAsync(deadline.Token);
+            return await (_database?.OpenAsync(database => OpenPooledAsync(database, deadline.Token), deadline.Token)
+                ?? OpenPooledAsync(_options.Database, deadline.Token));
         }
         catch (NpgsqlException e) when (e.InnerException is NpgsqlException { InnerException: null } noPassword and not PostgresException)
         {
@@ -131,11 +126,21 @@ internal sealed class PostgresConnection : IAsyncDisposable
         }
     }
 
-    private static NpgsqlDataSource Build(string connectionString, Func<string> password)
+    /// <summary>Never null: the driver would then read the file itself, and it throws at lines that libpq skips.</summary>
+    private string PasswordFor(string database) => _options.Password
+        ?? PasswordFile.Lookup(_passFile, _options.Host, _options.Port, database, _options.User)
+        ?? throw new NpgsqlException(string.Create(
+            CultureInfo.InvariantCulture,
+            $"no password was found for {_options.Host}:{_options.Port}:{database}:{_options.User}; add it to the password file"));
+
+    private NpgsqlDataSource Build(string host, string database, SslMode sslMode)
     {
-        var builder = new NpgsqlSlimDataSourceBuilder(connectionString);
+        var builder = new NpgsqlSlimDataSourceBuilder(_settings.ConnectionString)
+        {
+            ConnectionStringBuilder = { Host = host, Database = database, SslMode = sslMode },
+        };
         builder.EnableTransportSecurity();
-        builder.UsePasswordProvider(_ => password(), (_, _) => ValueTask.FromResult(password()));
+        builder.UsePasswordProvider(_ => PasswordFor(database), (_, _) => ValueTask.FromResult(PasswordFor(database)));
 
         // Text, numbers and booleans only: nothing to ask pg_type about on each new connection.
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
@@ -148,22 +153,24 @@ internal sealed class PostgresConnection : IAsyncDisposable
     /// The driver repeats a refused login with TLS. If the server has no TLS, it reports only that, without a code, and the reason for the
     /// refusal is lost: a wrong password, or a server in crash recovery. One more login without TLS gets that reason.
     /// </summary>
-    private async Task<NpgsqlConnection> OpenPooledAsync(CancellationToken cancellationToken)
+    private async Task<NpgsqlConnection> OpenPooledAsync(string database, CancellationToken cancellationToken)
     {
+        var host = (_settings.SslMode == SslMode.VerifyFull ? null : KnownHost.Of(_options.Host).FallbackAddress) ?? _options.Host;
+        var pool = _pools.GetOrAdd((host, database), _ => new(() => Build(host, database, _settings.SslMode))).Value;
         try
         {
-            return await _source.OpenConnectionAsync(cancellationToken);
+            return await pool.OpenConnectionAsync(cancellationToken);
         }
         catch (NpgsqlException e)
-            when (_withoutTls is not null && e.Message.StartsWith("SSL connection requested", StringComparison.Ordinal))
+            when (_settings.SslMode == SslMode.Allow && e.Message.StartsWith("SSL connection requested", StringComparison.Ordinal))
         {
-            await using (var plain = _withoutTls())
+            await using (var plain = Build(host, database, SslMode.Disable))
             {
                 await (await plain.OpenConnectionAsync(cancellationToken)).DisposeAsync();
             }
 
             // The server has begun to accept logins meanwhile.
-            return await _source.OpenConnectionAsync(cancellationToken);
+            return await pool.OpenConnectionAsync(cancellationToken);
         }
     }
 
@@ -181,11 +188,17 @@ internal sealed class PostgresConnection : IAsyncDisposable
                     when (attempt == 1 && (connection.FullState & ConnectionState.Open) == 0 && _isGone?.Invoke() != true)
                 {
                     PostgresLog.Reconnecting(_logger, _options.NodeName, e);
-                    _source.Clear();
+                    Forget();
                 }
             }
         }
     }
 
-    public ValueTask DisposeAsync() => _source.DisposeAsync();
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var pool in _pools.Values)
+        {
+            await pool.Value.DisposeAsync();
+        }
+    }
 }

@@ -37,10 +37,9 @@ internal sealed class PostmasterTracker(ServerInstance server, ProcessIdentity? 
         }
 
         using var limit = new TimeLimit(ConnectTimeout, server.Time, cancellationToken);
-        using var client = new TcpClient();
         try
         {
-            await client.ConnectAsync(server.Options.Host, server.Options.Port, limit.Token);
+            using var socket = await KnownHost.Of(server.Options.Host).ConnectAsync(server.Options.Port, limit.Token);
             return Find() is null;
         }
         catch (Exception e) when (e is SocketException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))

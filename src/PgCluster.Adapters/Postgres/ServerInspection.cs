@@ -20,12 +20,16 @@ internal sealed class ServerInspection(
                 text => sql.ScalarAsync(text, server.Options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken));
             var connections = await TryUpstreamsAsync(upstreams, cancellationToken);
             var start = await next;
+            var unreadable = InaccessibleFiles.Find(server.Options.DataDirectory, server.Owner, FileAccess.Read);
             return new(errors, unread, connections, [SpaceOf(server.Options.DataDirectory), SpaceOf(server.InData("pg_wal"))])
             {
                 // An error in the files is reported once.
                 NextStart = errors.Count > 0 && start is { Obstacles.Count: > 0 }
                     ? start with { Obstacles = [], Unread = "the PostgreSQL configuration files contain an error" }
                     : start,
+                UnreadableFiles = unreadable,
+                ReadOnlyFiles =
+                    [.. InaccessibleFiles.Find(server.Options.DataDirectory, server.Owner, FileAccess.Write).Except(unreadable)],
             };
         }
     }

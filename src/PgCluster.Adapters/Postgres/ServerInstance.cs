@@ -16,9 +16,13 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
     private readonly SemaphoreSlim _gate = new(1, 1);
     private OsAccount? _owner;
 
-    /// <summary>The options, with the log file's default applied.</summary>
-    internal LocalPostgresOptions Options { get; } =
-        options.LogFile.Length > 0 ? options : options with { LogFile = ServerLogFile.Outside(options.DataDirectory) };
+    /// <summary>The options, with the log file's default and the maintenance database applied.</summary>
+    internal LocalPostgresOptions Options
+    {
+        get => field.Database == Database.Name ? field : field = field with { Database = Database.Name };
+    } = options.LogFile.Length > 0 ? options : options with { LogFile = ServerLogFile.Outside(options.DataDirectory) };
+
+    internal MaintenanceDatabase Database { get; } = new(options.Database);
 
     internal TimeProvider Time => time;
 

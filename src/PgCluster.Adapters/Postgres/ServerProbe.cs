@@ -127,6 +127,8 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     /// <summary>True when asking again from here cannot help: the login, its database or its password.</summary>
     internal static bool IsRefusal(Exception e) => e switch
     {
+        // The database does not allow connections.
+        PostgresException { SqlState: PostgresErrorCodes.ObjectNotInPrerequisiteState, InvariantSeverity: "FATAL" } => true,
         PostgresException { SqlState: [.. var group, _, _, _] } => group is "28" or "3D" or "42",
 
         // What the driver finds by itself, without a fault of the network below: no password for a server that wants one.
@@ -151,5 +153,6 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
             NullLogger.Instance,
             ApplicationName,
             config.Postgres.PasswordFile.Length > 0 ? config.Postgres.PasswordFile : null,
-            isElsewhere: true))).Value;
+            isElsewhere: true,
+            database: new(config.Postgres.Database)))).Value;
 }

@@ -12,6 +12,9 @@ internal sealed class ServerReplication(
     RestoreCommandOverride restore, PostmasterProcess process, StandbyRestart restart, ServerSlots slots, ServerPromotion promotion,
     UnreplayedWal unreplayed) : IServerReplication
 {
+    // The startup process that has certainly read an empty primary_conninfo, and the version of the file that had it.
+    private (ProcessIdentity? Startup, DateTime FileWrittenAt) _detached;
+
     private static readonly string[] UpstreamSettings = ["primary_conninfo", "primary_slot_name"];
 
     public Task<int> PromoteAsync(CancellationToken cancellationToken, int leastTimeline = 0) =>
@@ -66,8 +69,10 @@ internal sealed class ServerReplication(
             await using (var connection = await db.OpenAsync(cancellationToken))
             {
                 var look = await StandbySnapshot.TakeAsync(connection, cancellationToken);
-                var standby = await UpstreamDetachment.WaitAsync(connection, look, server.Time, cancellationToken)
+                var state = (ProcessIdentity.Find(look.StartupPid), settings.ReadWriteTime());
+                var standby = await UpstreamDetachment.WaitAsync(connection, look, _detached == state, server.Time, cancellationToken)
                     ?? throw server.Unavailable("could not be detached from its upstream server: it is no longer a standby");
+                _detached = state;
                 if (await unreplayed.FindEndAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken) is { } end)
                 {
                     standby = standby with { ReceivedLsn = end };

@@ -96,6 +96,8 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
     /// <summary>Removes the file from a restored backup, in which it has the settings of another server.</summary>
     internal static void RemoveFrom(string directory) => DurableFile.Delete(Path.Combine(directory, FileName));
 
+    internal DateTime ReadWriteTime() => File.GetLastWriteTimeUtc(PathIn(null));
+
     internal void Sync() => DurableFile.Sync(PathIn(null));
 
     /// <summary>See <see cref="ReloadCheck.FindIgnoredAsync"/>.</summary>

@@ -6,8 +6,8 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="tracker">Null for a server on another host.</param>
 internal sealed class ServerSql(ServerInstance server, PostmasterTracker? tracker) : IAsyncDisposable
 {
-    private readonly PostgresConnection _sql =
-        new(server.Options, server.Time, server.Logger, isGone: () => tracker is not null && tracker.Find() is null);
+    private readonly PostgresConnection _sql = new(
+        server.Options, server.Time, server.Logger, isGone: () => tracker is not null && tracker.Find() is null, database: server.Database);
 
     internal PostgresConnection Connection => _sql;
 

@@ -13,6 +13,7 @@ internal sealed class ServerStatusReader(
 {
     private readonly CollationWatch _collations = new(server.Time);
     private readonly ProgramWatch _program = new(server.Time);
+    private readonly LoginProbe _login = new(server);
     private readonly DurabilityProbe _durability = new();
 
     internal async Task<PostgresStatus> ReadAsync(CancellationToken cancellationToken)
@@ -62,6 +63,7 @@ internal sealed class ServerStatusReader(
                 PendingSettings = _program.Read(postmaster.Pid, status.ServerVersion, server.Owner) is { } program
                     ? [.. status.PendingSettings, program]
                     : status.PendingSettings,
+                LoginFault = _login.Poll(postmaster),
                 CopyObstacle = obstacles.KnownCopyObstacle(postmaster),
                 OtherCollations = await _collations.ReadAsync(
                     postmaster.Pid, server.Options.DataDirectory, sql => db.ScalarAsync(sql, cancellationToken)),
@@ -178,6 +180,7 @@ internal sealed class ServerStatusReader(
             State = isStarting ? NodeState.Starting : NodeState.Unknown,
             PostmasterPid = postmaster.Pid,
             ShuttingDown = file is { Status: "stopping" },
+            LoginFault = isStarting ? null : _login.Poll(postmaster),
             RefusesAgent = !isStarting
                 && (ServerProbe.IsRefusal(cause) || cause is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections }),
             Evidence = string.Create(

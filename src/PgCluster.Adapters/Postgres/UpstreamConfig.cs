@@ -23,7 +23,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         var wanted = options.Proof.AddTo(old, PostgresBinaries.ReadMajor(options.DataDirectory))
             .With("application_name", options.NodeName)
             .With("host", upstream.Host)
-            .With("hostaddr", "") // it would win over host
+            .With("hostaddr", KnownHost.Of(upstream.Host).FallbackAddress ?? "")
             .With("port", upstream.Port.ToString(CultureInfo.InvariantCulture))
             .WithUser(options.ReplicationUser.Length > 0 ? options.ReplicationUser : options.User);
         if (options.PassFile.Length > 0)
@@ -90,7 +90,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         var conf = await settings.ReadAsync(cancellationToken, own);
         var existing = ExistingConnectionInfo(conf)
             ?? (own == server.Options.DataDirectory ? await ConnectionInForceAsync(cancellationToken) : null);
-        return new UpstreamLink(server.Options, upstream, BuildConnectionInfo(existing, upstream));
+        return new UpstreamLink(server.Options, upstream, BuildConnectionInfo(existing, upstream), server.Database);
     }
 
     internal async Task<T> ReachAsync<T>(UpstreamAddress upstream, Func<Task<T>> call)
@@ -113,6 +113,6 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
     private string WithDatabase(string primaryConnectionInfo) =>
         PostgresBinaries.ReadMajor(server.Options.DataDirectory) is null or >= LogicalSlots.FirstVersion
             && ConnectionInfo.TryParse(primaryConnectionInfo) is { } info && info["dbname"] is null or ""
-            ? info.With("dbname", server.Options.Database).ToString()
+            ? info.With("dbname", server.Database.Configured).ToString()
             : primaryConnectionInfo;
 }

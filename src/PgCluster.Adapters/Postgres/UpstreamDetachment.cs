@@ -36,12 +36,13 @@ internal sealed class UpstreamDetachment
     }
 
     /// <summary>Call it when the configuration is written. Null when the server stopped being a standby meanwhile.</summary>
+    /// <param name="hasReloaded">True if an earlier call has seen the startup process read this configuration.</param>
     internal static async Task<DetachedStandby?> WaitAsync(
-        NpgsqlConnection connection, StandbySnapshot first, TimeProvider time, CancellationToken cancellationToken)
+        NpgsqlConnection connection, StandbySnapshot first, bool hasReloaded, TimeProvider time, CancellationToken cancellationToken)
     {
         // A startup process that is in restore_command reads its configuration before it asks for a WAL receiver, however late that is.
         if (Begin(connection, first, time) is not { } detachment
-            || !await detachment.WaitUntilReadAgainAsync(() => detachment.RestoreCommand() is not null, cancellationToken)
+            || !(hasReloaded || await detachment.WaitUntilReadAgainAsync(() => detachment.RestoreCommand() is not null, cancellationToken))
             || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken))
         {
             return null;

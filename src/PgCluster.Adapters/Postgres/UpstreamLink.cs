@@ -16,12 +16,14 @@ internal sealed class UpstreamLink
 
     private readonly LocalPostgresOptions _options;
     private readonly ConnectionInfo _replication;
+    private readonly MaintenanceDatabase _database;
 
     /// <param name="upstream">The server to reach.</param>
     /// <param name="primaryConnectionInfo">primary_conninfo as it would stand for that server.</param>
-    internal UpstreamLink(LocalPostgresOptions options, UpstreamAddress upstream, string primaryConnectionInfo)
+    internal UpstreamLink(
+        LocalPostgresOptions options, UpstreamAddress upstream, string primaryConnectionInfo, MaintenanceDatabase? database = null)
     {
-        _options = options;
+        (_options, _database) = (options, database ?? new(options.Database));
         Upstream = upstream;
 
         // A standby has a database there for its logical slots only. Whoever streams is looked up in a password file under another name.
@@ -40,7 +42,7 @@ internal sealed class UpstreamLink
             ?? LibpqEnvironment.Current.Home,
     };
 
-    private ConnectionInfo Superuser => _replication.WithUser(_options.User).With("dbname", _options.Database);
+    private ConnectionInfo Superuser => _replication.WithUser(_options.User).With("dbname", _database.Name);
 
     /// <summary>
     /// For pg_basebackup, with the environment it needs: arguments can be read by everybody, so no password is among them.
@@ -53,9 +55,12 @@ internal sealed class UpstreamLink
         Arguments(Superuser, application);
 
     /// <summary>A connection as the superuser.</summary>
-    internal async Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken)
+    internal Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken) =>
+        _database.OpenAsync(database => OpenAsync(database, cancellationToken), cancellationToken);
+
+    private async Task<NpgsqlConnection> OpenAsync(string database, CancellationToken cancellationToken)
     {
-        var connection = new NpgsqlConnection(Build(Superuser, _options.Database));
+        var connection = new NpgsqlConnection(Build(Superuser, database));
         try
         {
             await connection.OpenAsync(cancellationToken);
@@ -244,6 +249,9 @@ internal sealed class UpstreamLink
             GssEncryptionMode = GssEncryptionMode.Disable,
         };
         _options.Proof.Apply(info, ServerEnvironment, builder);
+
+        // The driver has no hostaddr, and would compare the certificate with the address.
+        builder.Host = (builder.SslMode == SslMode.VerifyFull ? null : KnownHost.Of(Upstream.Host).FallbackAddress) ?? Upstream.Host;
         return builder.ConnectionString + ";Server Compatibility Mode=NoTypeLoading";
     }
 }

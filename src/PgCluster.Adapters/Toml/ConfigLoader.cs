@@ -20,7 +20,7 @@ internal static class ConfigLoader
         IReadOnlyDictionary<string, string>? flags = null)
     {
         var hasFile = !string.IsNullOrEmpty(path);
-        return ConfigBinder.Bind(new()
+        var loaded = ConfigBinder.Bind(new()
         {
             File = hasFile ? TomlReader.ParseUtf8(Read(path!), path!) : null,
             FileName = path ?? "",
@@ -29,6 +29,7 @@ internal static class ConfigLoader
             Environment = environment ?? ProcessEnvironment(),
             Flags = flags ?? new Dictionary<string, string>(),
         });
+        return loaded with { Flags = flags };
     }
 
     static byte[] Read(string path)

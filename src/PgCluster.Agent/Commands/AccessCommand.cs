@@ -28,7 +28,7 @@ internal static class AccessCommand
     {
         await using var cluster = ConfigurationOptions.Open(parsed);
         Output.Rows(
-            parsed, await cluster.GetAccessAsync(cancellationToken), OutputJson.Indented.AccessRules,
+            parsed, await cluster.Settings.GetAccessAsync(cancellationToken), OutputJson.Indented.AccessRules,
             ["Position", "Type", "Database", "User", "Address", "Method"],
             r => [r.Position?.ToString(CultureInfo.InvariantCulture) ?? "generated", r.Type, r.Database, r.User, r.Address, r.Method]);
         return ExitCodes.Done;

@@ -14,7 +14,7 @@ internal static class BackupCommand
         .Also("backup").WithList("Lists the backups, oldest first.", async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var (backups, _, gaps) = await cluster.GetBackupsAsync(cancellationToken);
+            var (backups, _, gaps) = await cluster.Backups.ListAsync(cancellationToken);
             Show(parsed, backups);
             return Warn(gaps);
         });
@@ -25,7 +25,7 @@ internal static class BackupCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var (_, ranges, gaps) = await cluster.GetBackupsAsync(cancellationToken);
+            var (_, ranges, gaps) = await cluster.Backups.ListAsync(cancellationToken);
             Output.Rows(
                 parsed, ranges, OutputJson.Indented.RestorableRanges, ["Timeline", "Current", "From", "To", "MissingSegment"],
                 r => [Text(r.Timeline), r.IsCurrent ? "yes" : "no", Text(r.From), Text(r.To), r.MissingSegment ?? ""]);
@@ -46,7 +46,7 @@ internal static class BackupCommand
                 return DryRun.Show(parsed, $"take a backup of type {parsed.GetValue(type)} of cluster {cluster.Name}");
             }
 
-            Show(parsed, [await cluster.BackUpAsync(parsed.GetValue(type), Progress, cancellationToken)]);
+            Show(parsed, [await cluster.Backups.BackUpAsync(parsed.GetValue(type), Progress, cancellationToken)]);
             return ExitCodes.Done;
         });
         return command;
@@ -60,7 +60,7 @@ internal static class BackupCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var test = await cluster.TestBackupAsync(parsed.GetValue(node), parsed.GetValue(label), null, Progress, cancellationToken);
+            var test = await cluster.Backups.TestAsync(parsed.GetValue(node), parsed.GetValue(label), null, Progress, cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(test, OutputJson.Indented.BackupTestResult);

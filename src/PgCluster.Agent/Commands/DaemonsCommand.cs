@@ -86,7 +86,7 @@ internal static class DaemonsCommand
             var rehearsals = new List<DaemonRehearsal>();
             foreach (var daemon in await FindRunningAsync(cluster, parsed.GetValue(names), cancellationToken))
             {
-                rehearsals.Add(await cluster.RehearseDaemonAsync(daemon, cancellationToken));
+                rehearsals.Add(await cluster.Daemons.RehearseAsync(daemon, cancellationToken));
             }
 
             if (parsed.GetValue(ConfigurationOptions.Json))
@@ -124,7 +124,7 @@ internal static class DaemonsCommand
 
             foreach (var daemon in daemons)
             {
-                await cluster.StopDaemonAsync(
+                await cluster.Daemons.StopAsync(
                     daemon, parsed.GetValue(drain), parsed.GetValue(timeout) ?? TimeSpan.FromMinutes(2), cancellationToken);
             }
 
@@ -188,7 +188,7 @@ internal static class DaemonsCommand
     private static async Task<IReadOnlyList<ClusterDaemon>> FindAsync(
         ClusterConnection cluster, string[]? names, CancellationToken cancellationToken)
     {
-        var (daemons, silent) = await cluster.GetDaemonsAsync(cancellationToken);
+        var (daemons, silent) = await cluster.Daemons.ListAsync(cancellationToken);
         foreach (var error in silent)
         {
             Console.Error.WriteLine($"pgcluster: could not list the daemons of a host: {error.Message}");

@@ -47,7 +47,7 @@ internal static class FailoverCommand
                     ? throw new PgClusterException(
                         Reason.InvalidArgument, "a scheduled failover cannot be measured; remove --at or --writers")
                     : await ScheduleCommand.AddAsync(
-                        parsed, cluster, await cluster.PlanScheduleAsync(request, at, cancellationToken), cancellationToken);
+                        parsed, cluster, await cluster.Schedule.PlanAsync(request, at, cancellationToken), cancellationToken);
             }
 
             var operation = await cluster.PrepareAsync(request, cancellationToken);

@@ -24,7 +24,7 @@ internal static class LostWritesCommand
             }
 
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var writes = await cluster.FindLostWritesAsync(parsed.GetValue(node), BackupCommand.Progress, cancellationToken);
+            var writes = await cluster.Backups.FindLostWritesAsync(parsed.GetValue(node), BackupCommand.Progress, cancellationToken);
             if (parsed.GetValue(sql))
             {
                 Console.Out.Write(LostWrite.ToScript(writes));

@@ -21,7 +21,7 @@ internal static class PoolersCommand
                 return DryRun.Show(parsed, $"pause pooler {pooler.Name} for at most {DurationText.Format(cluster.PauseExpiry)}");
             }
 
-            var lease = await cluster.SuspendPoolerAsync(pooler, Caller.Name, null, null, cancellationToken);
+            var lease = await cluster.Poolers.SuspendAsync(pooler, Caller.Name, null, null, cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(lease, OutputJson.Indented.PauseLease);
@@ -45,7 +45,7 @@ internal static class PoolersCommand
                 return DryRun.Show(parsed, pooler.State == PoolerState.Active ? [] : [$"resume pooler {pooler.Name}"]);
             }
 
-            await cluster.ResumePoolerAsync(pooler, null, cancellationToken);
+            await cluster.Poolers.ResumeAsync(pooler, null, cancellationToken);
             return ExitCodes.Done;
         });
 
@@ -62,13 +62,13 @@ internal static class PoolersCommand
             var pooler = await FindAsync(cluster, parsed.GetRequiredValue(name), cancellationToken);
             if (DryRun.IsAsked(parsed))
             {
-                var plan = await cluster.PlanPoolerRestartAsync(pooler, parsed.GetValue(force), cancellationToken);
+                var plan = await cluster.Poolers.PlanRestartAsync(pooler, parsed.GetValue(force), cancellationToken);
                 return DryRun.Show(parsed, string.Create(
                     CultureInfo.InvariantCulture,
                     $"restart pooler {plan.Pooler} (pid {plan.OldPid}), and drop {plan.Dropped} of {plan.Clients} client connections"));
             }
 
-            var done = await cluster.RestartPoolerAsync(pooler, parsed.GetValue(force), cancellationToken);
+            var done = await cluster.Poolers.RestartAsync(pooler, parsed.GetValue(force), cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(done, OutputJson.Indented.PoolerRestart);

@@ -25,7 +25,7 @@ internal static class RestartCommand
             };
             if (parsed.GetValue(ScheduleCommand.At) is { } at)
             {
-                var planned = await cluster.PlanScheduleAsync(request, at, cancellationToken);
+                var planned = await cluster.Schedule.PlanAsync(request, at, cancellationToken);
                 return await ScheduleCommand.AddAsync(parsed, cluster, planned, cancellationToken);
             }
 

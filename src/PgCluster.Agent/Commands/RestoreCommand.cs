@@ -74,7 +74,7 @@ internal static class RestoreCommand
                 return ExitCodes.Cancelled;
             }
 
-            var (removed, skipped) = await cluster.CompleteRestoreAsync(cancellationToken);
+            var (removed, skipped) = await cluster.Backups.CompleteRestoreAsync(cancellationToken);
             foreach (var node in skipped)
             {
                 Console.Error.WriteLine($"warning: {node} was skipped, because its agent does not respond");

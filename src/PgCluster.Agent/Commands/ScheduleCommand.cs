@@ -37,10 +37,10 @@ internal static class ScheduleCommand
         cancel.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var operation = await cluster.FindCancellableAsync(parsed.GetRequiredValue(id), cancellationToken);
+            var operation = await cluster.Schedule.FindCancellableAsync(parsed.GetRequiredValue(id), cancellationToken);
             await (parsed.GetValue(OperationCommand.DryRun)
                 ? Task.CompletedTask
-                : cluster.CancelScheduledAsync(operation.Id, cancellationToken));
+                : cluster.Schedule.CancelAsync(operation.Id, cancellationToken));
             return Show(parsed, [operation]);
         });
         return new Command("schedule", "Lists or cancels the scheduled failovers and restarts.") { cancel }.WithList(
@@ -48,7 +48,7 @@ internal static class ScheduleCommand
             async (parsed, cancellationToken) =>
             {
                 await using var cluster = ConfigurationOptions.Open(parsed);
-                return Show(parsed, await cluster.GetScheduleAsync(cancellationToken));
+                return Show(parsed, await cluster.Schedule.ListAsync(cancellationToken));
             });
     }
 
@@ -70,7 +70,7 @@ internal static class ScheduleCommand
                 return ExitCodes.Cancelled;
             }
 
-            await cluster.ScheduleAsync(planned.Operation, cancellationToken);
+            await cluster.Schedule.AddAsync(planned.Operation, cancellationToken);
         }
 
         return Show(parsed, [planned.Operation]);

@@ -55,7 +55,7 @@ internal static class SettingsCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var ((all, warnings), patterns) = (await cluster.GetSettingsAsync(cancellationToken), parsed.GetValue(names) ?? []);
+            var ((all, warnings), patterns) = (await cluster.Settings.ListAsync(cancellationToken), parsed.GetValue(names) ?? []);
             if (patterns.FirstOrDefault(pattern => !all.Any(setting => Matches(pattern, setting))) is { } unknown)
             {
                 throw new PgClusterException(Reason.InvalidArgument, $"PostgreSQL has no setting named {unknown}");
@@ -111,7 +111,7 @@ internal static class SettingsCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var text = await cluster.ExportSettingsAsync(parsed.GetValue(revision), cancellationToken);
+            var text = await cluster.Settings.ExportAsync(parsed.GetValue(revision), cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(text, OutputJson.Indented.String);
@@ -135,7 +135,7 @@ internal static class SettingsCommand
         {
             var text = parsed.GetValue(file) is { } path ? SettingsPresentation.ReadFile(path) : null;
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var differences = await cluster.CompareSettingsAsync(text, cancellationToken);
+            var differences = await cluster.Settings.CompareAsync(text, cancellationToken);
             Output.Rows(parsed, differences, OutputJson.Indented.SettingDifferences, ["Name", "Node", "Expected", "Actual", "Detail"],
                 d => [d.Name, d.Node, d.Expected, d.Actual, d.Cause]);
             return differences.Count == 0 ? ExitCodes.Done : ExitCodes.Failed;

@@ -38,7 +38,7 @@ internal sealed partial class AgentStop(
         _shutdownReason = cause == StopCause.HostShutdown ? "its host is shutting down" : $"{PackagedUnit} was stopped";
         ServiceManager.ExtendTimeout(ShutdownTimeout);
         LogShuttingDown(_shutdownReason);
-        if (config.Agent.HandoverOnStop || (config.Failover.Mode == FailoverMode.Automatic && !node.IsClusterSuspended))
+        if (config.Agent.HandoverOnStop || (node.Config.Failover.Mode == FailoverMode.Automatic && !node.IsClusterSuspended))
         {
             await handover.RunAsync(_shutdownReason, serverStops: true, cancellationToken);
         }

@@ -350,8 +350,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         {
             throw new HandoffRefusedException(string.Create(
                 CultureInfo.InvariantCulture,
-                $"the daemon did not become idle within {ToRest.TotalSeconds:0} s: a request or a job is still running, "
-                    + $"or the node is the leader and etcd is not responding"));
+                $"the daemon did not become idle within {ToRest.TotalSeconds:0} s: a request, a job or a recovery is still running, "
+                    + $"or the node is the leader and etcd is not responding; try again later, or cancel a job with Stop-PgClusterJob"));
         }
     }
 

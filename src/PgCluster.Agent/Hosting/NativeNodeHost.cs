@@ -75,7 +75,7 @@ internal sealed partial class NativeNodeHost(
             self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus,
             parts.Guard,
             time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName,
-            RoleHookProgram.Of(config.Roles, time), parts.Server.Backups);
+            RoleHookProgram.Of(config.Roles, time), parts.Server.Backups, parts.Work);
         var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
         var handover = new DrainOnStop(self.Name, cluster, logs.CreateLogger<DrainOnStop>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
@@ -103,6 +103,7 @@ internal sealed partial class NativeNodeHost(
         await operations.CloseAsync();
         await agentStop.StopServerAsync();
         await working;
+        await (attempt.Asked.IsCancellationRequested ? parts.Work.CancelAsync() : Task.CompletedTask);
         parts.Memory = node.Memory;
         if (!attempt.Asked.IsCancellationRequested)
         {
@@ -116,6 +117,7 @@ internal sealed partial class NativeNodeHost(
             return false;
         }
 
+        parts.Work.Recovery.Disown();
         await node.RenewUntilReplacedAsync();
         return true;
     }

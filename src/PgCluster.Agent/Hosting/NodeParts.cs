@@ -13,7 +13,7 @@ namespace PgCluster.Agent.Hosting;
 
 /// <summary>
 /// What an agent keeps when it begins anew with other nodes: its PostgreSQL, whose end it notices as its parent, the guard beside it, the
-/// pauses it holds, and what it remembers.
+/// pauses it holds, its long work, and what it remembers.
 /// </summary>
 internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsyncDisposable
 {
@@ -25,6 +25,8 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
     public LocalPostgresServer Server => _server ?? throw new InvalidOperationException("UseAsync comes first");
 
     public ProcessGuard Guard => _guard ?? throw new InvalidOperationException("UseAsync comes first");
+
+    public LongWork Work { get; private set; } = new();
 
     public ControlledPooler[] Poolers { get; private set; } = [];
 
@@ -87,6 +89,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
     {
         try
         {
+            await Work.CancelAsync();
             if (stopServer && _server is { } server)
             {
                 await server.Process.StopAsync(ShutdownMode.Fast, CancellationToken.None);
@@ -106,7 +109,8 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
 
     private async Task ReleaseServerAsync()
     {
-        _options = null;
+        await Work.DisposeAsync();
+        (Work, _options) = (new(), null);
         _guard?.Dispose();
         _guard = null;
         if (_server is { } server)

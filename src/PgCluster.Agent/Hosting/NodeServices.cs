@@ -54,7 +54,8 @@ internal sealed class NodeServices(
         [
             DaemonKeeper.BindService(new DaemonKeeperService(handoff)),
             NodeAgent.BindService(new NodeAgentService(
-                node.Commands, config.Manager, new DataLossCheck(store, Peers, config, time, self.Name), lag)),
+                node.Commands, config.Manager, new DataLossCheck(store, Peers, config, time, self.Name), lag,
+                () => AgentInspector.Inspect(loaded))),
             .. ofManager,
             PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
             Failover.BindService(pgcm),
@@ -94,10 +95,13 @@ internal sealed class NodeServices(
         Task[] work =
         [
             node.RunAsync(stop.Token),
-            Health.RunAsync(stop.Token, attempt.Asked),
-            Consensus.RunAsync(stop.Token),
-            config.Agent.Callback.Count == 0 ? Task.CompletedTask : RunCallbacksAsync(node, stop.Token),
-            beside?.Invoke(stop.Token) ?? Task.CompletedTask,
+            node.Loops.RunAsync(
+                [
+                    ("health probes", token => Health.RunAsync(token, attempt.Asked)), ("health consensus", Consensus.RunAsync),
+                    ("callbacks", token => config.Agent.Callback.Count == 0 ? Task.CompletedTask : RunCallbacksAsync(node, token)),
+                    ("scheduled operations", beside ?? (_ => Task.CompletedTask)),
+                ],
+                stop.Token),
             _pgcm is null ? Task.CompletedTask : ServeAsync(_pgcm, []),
             .. parts.Poolers.Select(p => ControlledPoolers.ServeAsync(p, config, store, time, logs, stop.Token, attempt.Asked)),
         ];
@@ -141,6 +145,6 @@ internal sealed class NodeServices(
                 Reason.InvalidConfiguration, config.Roles.HookTimeout, time, token),
             logs.CreateLogger<RoleCallback>());
         node.Probed = callback.Observe;
-        await callback.RunAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await callback.RunAsync(cancellationToken);
     }
 }

@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using PgCluster.Engine.Agent;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 using PgCluster.Handoff;
 
 namespace PgCluster.Agent.Hosting;
@@ -46,6 +47,6 @@ internal sealed record TransferredState(IReadOnlyDictionary<string, KeptPause> P
     }
 }
 
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, Converters = [typeof(LsnJsonConverter)])]
 [JsonSerializable(typeof(TransferredState))]
 internal sealed partial class DaemonJson : JsonSerializerContext;

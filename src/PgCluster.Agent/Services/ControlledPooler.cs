@@ -95,7 +95,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
     public async Task<int> DropStraysAsync(PrimaryAddress target, CancellationToken cancellationToken)
     {
         await Task.Delay(Grace, _time, cancellationToken);
-        var there = await Dns.GetHostAddressesAsync(target.Host, cancellationToken);
+        var there = await KnownHost.Of(target.Host).ResolveAsync(cancellationToken);
         var strays = (await _console.ShowServersAsync(cancellationToken))
             .Where(s => s.InUse && (s.Port != target.Port || !IPAddress.TryParse(s.Address, out var address) || !there.Contains(address)))
             .ToArray();

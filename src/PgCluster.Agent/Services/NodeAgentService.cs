@@ -14,7 +14,8 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Services;
 
 /// <summary>The agent API of one node on the wire.</summary>
-internal sealed class NodeAgentService(AgentCommands node, ClusterManager manager, DataLossCheck dataLoss, LagMeter? lag = null)
+internal sealed class NodeAgentService(
+    AgentCommands node, ClusterManager manager, DataLossCheck dataLoss, LagMeter? lag = null, Func<AgentInspection>? inspect = null)
     : NodeAgent.NodeAgentBase
 {
     public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context)
@@ -28,7 +29,7 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
 
     public override async Task<VouchResponse> Vouch(VouchRequest request, ServerCallContext context)
     {
-        await Controlling().VouchAsync(request.Leader, request.Term, request.StoreIsFull, context.CancellationToken);
+        await Controlling().PromiseAsync(PeerMessages.FromWire(request), context.CancellationToken);
         return new();
     }
 
@@ -50,7 +51,7 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
 
     public override async Task<InspectServerResponse> InspectServer(InspectServerRequest request, ServerCallContext context)
     {
-        var inspection = await node.InspectServerAsync(request.Upstreams, context.CancellationToken);
+        var inspection = await node.InspectServerAsync(request.Upstreams, context.CancellationToken) with { Agent = inspect?.Invoke() };
         return new() { InspectionJson = JsonSerializer.Serialize(inspection, EngineJson.Default.NodeInspection) };
     }
 

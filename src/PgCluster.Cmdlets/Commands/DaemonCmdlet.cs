@@ -12,7 +12,7 @@ public abstract class DaemonCmdlet : ClusterCmdlet
     private protected async Task<List<ClusterDaemon>> FindAsync(
         string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken, bool running = false)
     {
-        var (all, silent) = await Cluster.GetDaemonsAsync(cancellationToken);
+        var (all, silent) = await Cluster.Daemons.ListAsync(cancellationToken);
         foreach (var error in silent)
         {
             pipeline.Warning($"Could not list the daemons of one host: {error.Message}");

@@ -18,7 +18,7 @@ public sealed class GetPgClusterSettingCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var (settings, warnings) = await Cluster.GetSettingsAsync(cancellationToken);
+        var (settings, warnings) = await Cluster.Settings.ListAsync(cancellationToken);
         foreach (var warning in warnings)
         {
             pipeline.Warning(warning);

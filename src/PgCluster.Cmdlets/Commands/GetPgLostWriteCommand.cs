@@ -19,7 +19,7 @@ public sealed class GetPgLostWriteCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var progress = new TextProgress(pipeline, $"Lost writes of {Session.Cluster}");
-        foreach (var write in await Cluster.FindLostWritesAsync(Node, progress, cancellationToken))
+        foreach (var write in await Cluster.Backups.FindLostWritesAsync(Node, progress, cancellationToken))
         {
             await pipeline.WriteAsync(write);
         }

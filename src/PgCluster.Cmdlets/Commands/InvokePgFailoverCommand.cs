@@ -27,7 +27,7 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
         if (At is { } at)
         {
             await SchedulePrompt.RunAsync(
-                pipeline, Cluster, await Cluster.PlanScheduleAsync(Request(Reason), at, cancellationToken), cancellationToken);
+                pipeline, Cluster, await Cluster.Schedule.PlanAsync(Request(Reason), at, cancellationToken), cancellationToken);
             return;
         }
 

@@ -73,7 +73,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
         if (At is { } at)
         {
             await SchedulePrompt.RunAsync(
-                pipeline, cluster, await cluster.PlanScheduleAsync(request, at, cancellationToken), cancellationToken);
+                pipeline, cluster, await cluster.Schedule.PlanAsync(request, at, cancellationToken), cancellationToken);
             return;
         }
 

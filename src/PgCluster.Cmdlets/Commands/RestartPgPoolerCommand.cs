@@ -56,7 +56,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
 
     private async Task RestartAsync(PoolerInfo pooler, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var plan = await Cluster.PlanPoolerRestartAsync(pooler, Force, cancellationToken);
+        var plan = await Cluster.Poolers.PlanRestartAsync(pooler, Force, cancellationToken);
         var lost = (plan.Dropped, plan.LosePrepared) switch
         {
             (0, 0) => "",
@@ -80,6 +80,6 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
             pipeline.Warning($"Pooler '{pooler.Name}' has {plan.Clients} clients{lost}.");
         }
 
-        await pipeline.WriteAsync(await Cluster.RestartPoolerAsync(pooler, Force, cancellationToken));
+        await pipeline.WriteAsync(await Cluster.Poolers.RestartAsync(pooler, Force, cancellationToken));
     }
 }

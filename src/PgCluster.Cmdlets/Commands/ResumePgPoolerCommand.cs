@@ -64,7 +64,7 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
 
         try
         {
-            var wasPaused = await Cluster.ResumePoolerAsync(pooler, LeaseId, budget.Token);
+            var wasPaused = await Cluster.Poolers.ResumeAsync(pooler, LeaseId, budget.Token);
             pipeline.Verbose(
                 wasPaused
                     ? $"Pooler '{pooler.Name}' was resumed."

@@ -19,7 +19,7 @@ internal static class SchedulePrompt
         var change = $"Schedule a {operation.Description} in cluster '{operation.Cluster}' for {operation.At.ToUniversalTime():u}";
         if ((await pipeline.ShouldProcessAsync(change, $"{change}?", "Schedule an operation")).Yes)
         {
-            await cluster.ScheduleAsync(operation, cancellationToken);
+            await cluster.Schedule.AddAsync(operation, cancellationToken);
             await pipeline.WriteAsync(operation);
         }
     }

@@ -62,7 +62,7 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
 
             try
             {
-                await Cluster.StopDaemonAsync(
+                await Cluster.Daemons.StopAsync(
                     daemon, Drain ? TimeSpan.FromSeconds(DrainTimeoutSec) : null, TimeSpan.FromSeconds(TimeoutSec), cancellationToken);
             }
             catch (PgClusterException e)

@@ -89,7 +89,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
             chosen,
             async pooler =>
             {
-                var lease = await cluster.SuspendPoolerAsync(
+                var lease = await cluster.Poolers.SuspendAsync(
                     pooler, Caller.Name, Seconds(TimeoutSec), Seconds(ExpirySec), cancellationToken);
                 pipeline.Verbose($"Pooler '{pooler.Name}' is paused until {lease.ExpiresAt:O} under lease {lease.Id}.");
             },

@@ -59,7 +59,7 @@ public sealed class TestPgBackupCommand : ClusterCmdlet
             throw new PgClusterException(Reason.InvalidArgument, $"the Pester file {file} does not exist") { Target = file };
         }
 
-        var result = await Cluster.TestBackupAsync(
+        var result = await Cluster.Backups.TestAsync(
             Node, Label, ScriptBlock is null && file is null ? null : CheckAsync,
             new TextProgress(pipeline, $"Test restore of {Session.Cluster}"),
             cancellationToken);

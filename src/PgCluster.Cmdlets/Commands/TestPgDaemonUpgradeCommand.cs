@@ -23,7 +23,7 @@ public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet
         foreach (var daemon in await FindAsync(NamesBelow(Name), pipeline, cancellationToken, running: true))
         {
             pipeline.Verbose($"Testing {daemon.Program} as the successor of {daemon.Name} (pid {daemon.Pid} on {daemon.Machine}).");
-            await pipeline.WriteAsync(await Cluster.RehearseDaemonAsync(daemon, cancellationToken));
+            await pipeline.WriteAsync(await Cluster.Daemons.RehearseAsync(daemon, cancellationToken));
         }
     }
 }

@@ -19,7 +19,10 @@ internal abstract class AgentContext(
 
     public NodeConfig Self => self;
 
-    public ClusterConfig Config => config;
+    /// <summary>The configuration in force. The options of the <see cref="ClusterPolicy"/> can change in any round.</summary>
+    public ClusterConfig Config { get; private protected set; } = config;
+
+    public LoopRunner Loops => field ??= new(time, LogUnexpectedError);
 
     public IPostgresServer Server => server;
 
@@ -69,7 +72,8 @@ internal abstract class AgentContext(
         new(self.Name, status, version, time.GetUtcNow())
         {
             Address = new PrimaryAddress(self.Host, self.Port).ToHostAndPort(),
-            Place = PlaceOf(machine, self)
+            Place = PlaceOf(machine, self),
+            LoopFailures = Loops.Failures,
         };
 
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
@@ -106,7 +110,7 @@ internal abstract class AgentContext(
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
     public UpstreamAddress Known(UpstreamAddress named) =>
-        config.Nodes.FirstOrDefault(n => n.Name == named.Name) is { } node
+        Config.Nodes.FirstOrDefault(n => n.Name == named.Name) is { } node
             ? named with { Host = node.Host, Port = node.Port }
             : throw new PgClusterException(
                 Reason.NodeNotFound,

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
@@ -28,6 +29,11 @@ internal abstract class AgentLoop
 
     /// <inheritdoc cref="AgentContext.Probed"/>
     public Action<PostgresStatus>? Probed { get => Node.Probed; set => Node.Probed = value; }
+
+    /// <inheritdoc cref="AgentContext.Config"/>
+    public ClusterConfig Config => Node.Config;
+
+    public LoopRunner Loops => Node.Loops;
 
     /// <summary>The commands that this agent serves to clients and other agents.</summary>
     public abstract AgentCommands Commands { get; }
@@ -88,9 +94,11 @@ internal abstract class AgentLoop
         }
     }
 
-    private protected Task TrackAsync(string key, bool isPrefix, Action<StoreEvent> seen, CancellationToken cancellationToken) =>
-        new KeyLoop(Node.Store, key, isPrefix, Node.Config.Agent.KeyRetryInterval, Node.Time, Node.LogFailure)
-            .RunAsync(seen, cancellationToken);
+    /// <summary>A loop for the <see cref="LoopRunner"/> that passes on the changes of a key.</summary>
+    private protected (string, Func<CancellationToken, Task>) Watch(string key, Action<StoreEvent> seen, bool isPrefix = false) => (
+        $"watch of {key}",
+        stop => new KeyLoop(Node.Store, key, isPrefix, Node.Config.Agent.KeyRetryInterval, Node.Time, Node.LogFailure)
+            .RunAsync(seen, stop));
 
     /// <summary>False if <paramref name="what"/> is the same as in the previous call. Used to avoid repeated log lines.</summary>
     private protected bool IsNews(string what) => Interlocked.Exchange(ref _lastLogged, what) != what;

@@ -28,7 +28,7 @@ internal sealed class NodeActions(
             && situation.PublishedNode == node.Self.Name && node.Lease.IsHeld)
         {
             failover.OnPrimaryServes(server);
-            await leader.RecordProgressAsync(server, state.Synchronous, situation.OperationRuns, cancellationToken);
+            await leader.RecordProgressAsync(server, state, situation.OperationRuns, cancellationToken);
             await _redirects.ReconcileAsync(state, cancellationToken);
             var withAllStandbys = node.Config.Nodes.Any(n => n.Cascades)
                 ? (await node.ReadCascadeAsync(node.Self.Name, cancellationToken)).WithIndirectStandbys(server)
@@ -45,6 +45,9 @@ internal sealed class NodeActions(
     {
         switch (action)
         {
+            case NodeAction.Start or NodeAction.LeadAgain when start.IsBackingOff:
+                node.Intend(i => i.BeginStart());
+                break;
             case NodeAction.Start:
                 start.AsStandby(cancellationToken);
                 break;
@@ -61,7 +64,7 @@ internal sealed class NodeActions(
                 await recovery.ReacquireAndStartAsync(situation, cancellationToken);
                 break;
             case NodeAction.Publish:
-                await leader.PublishAsync(situation.Server, cancellationToken);
+                await leader.PublishAsync(situation.Server, [], cancellationToken);
                 node.Wake();
                 break;
             case NodeAction.Follow:
@@ -107,7 +110,7 @@ internal sealed class NodeActions(
                     cancellationToken);
                 break;
             case NodeAction.FenceOutdated:
-                node.HasRewrittenWal = true;
+                node.Rejoin.NoteRewrittenWal();
                 await stepDown.RunAsync(
                     $"PostgreSQL is at {WalPosition.Of(situation.Server)}, but had already flushed WAL up to "
                     + $"{situation.LastLeader!.Flushed}: "

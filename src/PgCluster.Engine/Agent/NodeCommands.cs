@@ -12,7 +12,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
     private readonly ServerStart _start;
-    private readonly NodeElection _election;
+    private readonly NodeVoter _voter;
     private readonly NodePromotion _promotion;
     private readonly NodeFailsafe _failsafe;
     private readonly NodeRejoin _rejoin;
@@ -21,10 +21,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     private Task _returnTimer = Task.CompletedTask;
 
     internal NodeCommands(
-        NodeContext node, NodeLeader leader, ServerStart start, NodeElection election, NodePromotion promotion, NodeFailsafe failsafe,
+        NodeContext node, NodeLeader leader, ServerStart start, NodeVoter voter, NodePromotion promotion, NodeFailsafe failsafe,
         NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
-        : base(node) => (_node, _leader, _start, _election, _promotion, _failsafe, _rejoin, _roles, _stopping) =
-            (node, leader, start, election, promotion, failsafe, rejoin, roles, stopping);
+        : base(node) => (_node, _leader, _start, _voter, _promotion, _failsafe, _rejoin, _roles, _stopping) =
+            (node, leader, start, voter, promotion, failsafe, rejoin, roles, stopping);
 
     /// <summary>The timer that starts the server again if the operation that stopped it never finishes.</summary>
     internal Task ReturnTimer => _returnTimer;
@@ -104,26 +104,16 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _election.VoteAsync(cancellationToken);
+    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _voter.VoteAsync(cancellationToken);
 
-    public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken)
+    public Task PromiseAsync(PromiseRequest request, CancellationToken cancellationToken)
     {
-        _failsafe.Vouch(leader, term, storeIsFull);
+        _failsafe.Promise(request);
         return Task.CompletedTask;
     }
 
-    public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
-    {
-        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
-
-        // A probe that timed out has no timeline, and the leader's record would get a wrong one.
-        var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen
-            ? seen
-            : await _node.Server.ProbeAsync(cancellationToken);
-        _node.ThrowIfUnmanaged(before);
-        var decided = await _promotion.DecideForSelfAsync(operation, before, cancellationToken);
-        return await _promotion.PromoteAndPublishAsync(decided, before);
-    }
+    public Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken) =>
+        _promotion.PromoteForAsync(operation, cancellationToken);
 
     public async Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {

@@ -23,24 +23,28 @@ internal sealed class NodeContext : AgentContext
     private readonly ClusterMembership _membership;
     private readonly IDataDirectory _directory;
     private readonly WriteProbe _writes;
+    private readonly ReplayForecast _replay = new();
     private long _membersLogged;
+    private long _servedAt;
     private string? _logged;
     private ServerIntent _intent = new();
-    private NodeBackupState _backup = new();
 
     public NodeContext(
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
-        IClusterPeers peers,
+        IClusterPeers peers, LongWork work,
         HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger logger, string version, string machine)
         : base(self, membership.Config, server, store, time, logger, version, machine)
     {
         (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
         _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time) { OnRejected = Wake };
         Records = new RecordAge(store, Config.Leader.Ttl, Time);
-        Jobs = new NodeJobs(this);
+        Promises = new FailsafePromises(Config, time);
+        FilePolicy = ClusterPolicy.Of(Config);
+        Others = [.. Config.Nodes.Select(n => n.Name).Where(name => name != self.Name)];
+        _servedAt = time.GetTimestamp();
+        (Work, Rejoin) = (work, new(time));
         Guard = new WatchdogStarter(guard, logger);
         Contacts = new PoolerConnections(store, peers, Config, time);
-        History = new NodeHistory(self.Name, Config.Name, store, time);
         Silence = new LeaderSilence(time);
         Lease = new LeaderLease(self.Name, new LeaderTiming(Config.Leader.Ttl), store, guard, time, logger)
         {
@@ -57,10 +61,29 @@ internal sealed class NodeContext : AgentContext
 
     public LeaderLease Lease { get; }
 
-    public NodeJobs Jobs { get; }
+    public FailsafePromises Promises { get; }
+
+    /// <summary>The names of the other nodes.</summary>
+    public IReadOnlyList<string> Others { get; }
+
+    /// <summary>The <see cref="ClusterPolicy"/> of this agent's file.</summary>
+    public IReadOnlyDictionary<string, string> FilePolicy { get; }
+
+    /// <summary>See <see cref="ClusterState.Policy"/>; as last read.</summary>
+    public IReadOnlyDictionary<string, string>? Policy { get; private set; }
+
+    /// <summary>The time since a probe last found that the server may be serving clients, or is being restored.</summary>
+    public TimeSpan Downtime => Time.GetElapsedTime(_servedAt);
+
+    public LongWork Work { get; }
+
+    public NodeJobs Jobs => Work.Jobs;
+
+    /// <summary>True once this agent is about to be replaced, in the same process, by one with the new members.</summary>
+    public bool MembersHaveChanged => _membership.Changed.IsCompleted;
 
     /// <summary>The history entries for this agent's automatic actions.</summary>
-    public NodeHistory History { get; }
+    public NodeHistory History => Work.History;
 
     /// <summary>How long the leader has been silent.</summary>
     public LeaderSilence Silence { get; }
@@ -68,10 +91,7 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Whether the leader's records in etcd are current.</summary>
     public RecordAge Records { get; }
 
-    /// <summary>
-    /// True if the server has written WAL after its data directory reverted to an older state. Only a base backup can repair it.
-    /// </summary>
-    public bool HasRewrittenWal { get; set; }
+    public RejoinState Rejoin { get; }
 
     /// <summary>True while the server's disk is full or read-only.</summary>
     public bool DiskRejectsWrites => _writes.IsRejected;
@@ -79,27 +99,24 @@ internal sealed class NodeContext : AgentContext
     public ServerIntent Intent => Volatile.Read(ref _intent);
 
     /// <summary>True if the server was already running when the agent started; null before the first probe.</summary>
-    public bool? FoundRunning { get; set; }
+    public bool? FoundRunning { get; private set; }
 
     /// <summary>The cluster's identity, as last read; null if none is recorded.</summary>
-    public ClusterIdentity? Cluster { get; set; }
+    public ClusterRecord? Cluster { get; private set; }
 
     /// <summary>
     /// Why the agent does not manage its server until the cluster is initialized; null if it does, or before the first round.
     /// </summary>
-    public string? WaitsFor { get; set; }
+    public string? WaitsFor { get; private set; }
 
     /// <summary>True once <see cref="NodeRelease"/> has finished, until the cluster is initialized again.</summary>
-    public bool IsReleased { get; set; }
+    public bool IsReleased { get; private set; }
 
     /// <summary>The latest report of another node while it was the leader; null if this agent has seen no other leader.</summary>
-    public NodeReport? LastLeaderReport { get; set; }
-
-    /// <summary>Why the last attempt to start or rejoin the server failed; null if none has failed since the server last ran.</summary>
-    public string? LastFailure { get; set; }
+    public NodeReport? LastLeaderReport { get; private set; }
 
     /// <summary>The state of the managed settings; null while the cluster has none.</summary>
-    public SettingsStatus? Settings { get; set; }
+    public SettingsStatus? Settings { get; private set; }
 
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the agent has no repository.</exception>
     [AllowNull]
@@ -112,27 +129,69 @@ internal sealed class NodeContext : AgentContext
         init;
     }
 
-    public NodeBackupState BackupState => Volatile.Read(ref _backup);
+    public NodeBackupState BackupState => Work.BackupState;
 
     /// <summary>The last restore of the cluster, as last read; null when there was none.</summary>
-    public RestoreRecord? Restore { get; set; }
+    public RestoreRecord? Restore { get; private set; }
 
     /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
-    public long LeaderlessSince { get; set; }
+    public long LeaderlessSince { get; private set; }
 
     /// <summary>See <see cref="CrashRule.ElectionGracePeriod"/>.</summary>
     public bool ElectionIsOverdue => LeaderlessSince != 0 && Time.GetElapsedTime(LeaderlessSince) > CrashRule.ElectionGracePeriod(Config);
 
-    /// <summary>The timestamp since which this standby has not been streaming; 0 while it streams.</summary>
-    public long StrandedSince { get; set; }
+    /// <summary>Takes the cluster's identity, restore and policy from a round's read of etcd.</summary>
+    public void Observe(ClusterState state, string? waitsFor)
+    {
+        var identity = state.IsReleased ? null : ClusterRecord.InForce(Cluster, state.Cluster);
+        if (Cluster?.IsForeign(identity?.SystemIdentifier) == true)
+        {
+            LastLeaderReport = null;
+            Rejoin.Reset();
+        }
 
-    /// <summary>The leader's term in which the agent last compared this server's WAL with the leader's.</summary>
-    public string? InspectedTerm { get; set; }
+        (Cluster, Restore, WaitsFor, IsReleased) = (identity, state.Restore, waitsFor, IsReleased && state.IsReleased);
+        ApplyPolicy(state.Policy);
+    }
+
+    /// <param name="report">The leader's report, if another node is the leader.</param>
+    public void ObserveLeader(LeaderRecord? leader, NodeReport? report)
+    {
+        LastLeaderReport = report ?? LastLeaderReport;
+        LeaderlessSince = leader is not null ? 0 : LeaderlessSince == 0 ? Time.GetTimestamp() : LeaderlessSince;
+    }
+
+    /// <summary>Takes a round's probe.</summary>
+    public void ObserveServer(PostgresStatus status, bool hasJob)
+    {
+        FoundRunning ??= status.PostmasterPid != 0;
+        Rejoin.Observe(status, hasJob);
+    }
+
+    public void NoteLeaseReleased() => LeaderlessSince = Time.GetTimestamp();
+
+    public void NoteClusterReleased() => IsReleased = true;
+
+    public void ReportSettings(SettingsStatus? status) => Settings = status;
+
+    public void ApplyPolicy(IReadOnlyDictionary<string, string>? policy) =>
+        (Policy, Config) = (policy, ClusterPolicy.Apply(policy, _membership.Config));
+
+    public Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken) => ReadStateAsync([], cancellationToken);
+
+    /// <summary>Reads etcd, and lets <see cref="Records"/> check that it has not reverted.</summary>
+    public Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken) =>
+        Records.ReadAsync(() => ClusterState.ReadAsync(Store, Config, moreKeys, cancellationToken));
+
+    public async Task<(PostgresStatus Server, ClusterState State)> ProbeAndReadAsync(CancellationToken cancellationToken)
+    {
+        var (probe, read) = (Server.ProbeAsync(cancellationToken), ReadStateAsync(cancellationToken));
+        await Task.WhenAll(probe, read);
+        return (await probe, await read);
+    }
 
     /// <summary>Applies one transition atomically, because a lost lease stops the server without acquiring the gate.</summary>
     public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);
-
-    public void UpdateBackupState(Func<NodeBackupState, NodeBackupState> change) => ImmutableInterlocked.Update(ref _backup, change);
 
     /// <summary>
     /// Prevents other programs from starting the stopped server as a primary. An error is only logged, because a broken disk must not
@@ -177,7 +236,7 @@ internal sealed class NodeContext : AgentContext
         LogFailure(error);
         if (error.Reason == Reason.PostgresUnavailable && error.Target == Self.Name)
         {
-            LastFailure = InOneLine(error.Message);
+            Rejoin.Fail(InOneLine(error.Message));
         }
     }
 
@@ -194,13 +253,17 @@ internal sealed class NodeContext : AgentContext
 
     public override void LogUnexpectedError(Exception error) => NodeLog.Defect(Logger, error);
 
-    public override NodeReport Describe(PostgresStatus status) => base.Describe(Judge(status)) with
+    public override NodeReport Describe(PostgresStatus status) => base.Describe(WithIncarnation(Judge(status))) with
     {
         FoundRunning = FoundRunning == true,
         IsReleased = IsReleased ? true : null,
         MembersRevision = _membership.Revision,
         RecordsAreOutdated = Records.IsOutdated ? true : null,
-        CannotLead = Guard.Obstacle ?? _writes.Fault,
+        CannotLead = Guard.Obstacle ?? _writes.Fault ?? status.SessionFault,
+        ReplaySeconds = _replay.SecondsLeft(status),
+        IsPromised = Promises.IsPromised ? true : null,
+        LeaderPosition = Promises.LeaderPosition,
+        FilePolicy = FilePolicy,
         Job = Jobs.Current?.Info,
         Settings = Settings,
         Backup = Config.Backup.IsEnabled ? BackupState : null,
@@ -256,42 +319,64 @@ internal sealed class NodeContext : AgentContext
     }
 
     /// <summary>The state that is passed on when the agent is reloaded or handed off.</summary>
-    public NodeMemory Memory
+    public NodeMemory Memory => Work.Recovery.AddTo(Promises.AddTo(Records.AddTo(
+        new(Intent.Starting, Intent.StoppedByAgent, FoundRunning, Cluster, LeaderlessSince, Rejoin.StrandedSince) { Policy = Policy })));
+
+    public void ContinueFrom(NodeMemory? memory)
     {
-        get => new(Intent.Starting, Intent.StoppedByAgent, FoundRunning, Cluster, LeaderlessSince, StrandedSince);
-        set => (_intent, FoundRunning, Cluster, LeaderlessSince, StrandedSince) =
-            (Intent.Inherit(value), value.FoundRunning, value.Cluster, value.LeaderlessSince, value.StrandedSince);
+        Promises.ContinueFrom(memory);
+        if (memory is not null)
+        {
+            (_intent, FoundRunning, Cluster, LeaderlessSince) =
+                (Intent.Inherit(memory), memory.FoundRunning, memory.Cluster, memory.LeaderlessSince);
+            Rejoin.ContinueFrom(memory);
+            Records.ContinueFrom(memory);
+            Work.Recovery.ContinueFrom(memory);
+            ApplyPolicy(memory.Policy);
+        }
     }
 
     /// <summary>A primary without the lease is about to be stopped, or to acquire it.</summary>
     private protected override bool IsManaging(PostgresStatus status) => Cluster?.IsForeign(status.SystemIdentifier) == false
         && (Lease.IsHeld || status is not { Role: NodeRole.Primary, State: NodeState.Running });
 
-    /// <summary>Treats a primary whose disk rejects writes as unable to serve clients, even if it responds to queries.</summary>
+    /// <summary>Treats a primary that cannot write or start sessions as unable to serve clients, even if it responds.</summary>
     private protected override PostgresStatus Complete(PostgresStatus status)
     {
         _writes.Follow(status);
-        return status is { Role: NodeRole.Primary, State: NodeState.Running or NodeState.Unknown, PostmasterPid: > 0 }
-            && _writes.Fault is { } fault
+        _replay.Observe(status, Time.GetElapsedTime(0));
+        status = status is { Role: NodeRole.Primary, State: NodeState.Running or NodeState.Unknown, PostmasterPid: > 0 }
+            && (_writes.Fault ?? status.SessionFault) is { } fault
             ? status with { State = NodeState.Unknown, RefusesAgent = false, Evidence = fault }
             : status;
+        _servedAt = status is { State: NodeState.Running or NodeState.NotStreaming } or { RefusesAgent: true } or { Restoring: true }
+            ? Time.GetTimestamp()
+            : _servedAt;
+        return status;
     }
+
+    private PostgresStatus WithIncarnation(PostgresStatus status) => status with
+    {
+        Incarnation = Restore?.Replaces(status) == true ? Cluster?.Incarnation - 1
+            : status.SystemIdentifier == Cluster?.SystemIdentifier ? Cluster?.Incarnation
+            : null,
+    };
 
     private PostgresStatus Judge(PostgresStatus status) =>
         Restore?.Replaces(status) == true
             ? status with
             {
-                Evidence = $"the server {Replaced}; {status.Evidence}{(LastFailure is null ? "" : $"; last error: {LastFailure}")}",
+                Evidence = $"the server {Replaced}; {status.Evidence}{(Rejoin.LastFailure is { } error ? $"; last error: {error}" : "")}",
             }
         : Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
             ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
         : WaitsFor is { } why ? status with { Evidence = $"waiting for the cluster to be initialized: {why}; {status.Evidence}" }
         : status.Restoring ? status with { Evidence = $"the server {Restoring}; {status.Evidence}" }
-        : status.State != NodeState.Running && LastFailure is { } failure
+        : status.State != NodeState.Running && Rejoin.LastFailure is { } failure
             ? status with { Evidence = $"{status.Evidence}; last error: {failure}" }
         : status;
 
-    private string Foreign(ClusterIdentity cluster, PostgresStatus status) =>
+    private string Foreign(ClusterRecord cluster, PostgresStatus status) =>
         $"the data directory {Self.DataDirectory} on {Self.Name} belongs to another cluster: "
         + $"its system identifier is {status.SystemIdentifier}, but cluster {cluster.Name} has {cluster.SystemIdentifier}";
 
@@ -316,37 +401,6 @@ internal sealed class NodeContext : AgentContext
         var verdict = _consensus.Now().Of(Self.Name);
         var failed = verdict.Votes.Count(vote => vote.Fresh && !(vote.AgentAnswers && vote.PostgresAnswers));
         return Lease.Enforced && failed > 0 && verdict.Votes.Count - failed < verdict.Needed;
-    }
-
-    /// <summary>Whether another node's PostgreSQL responds to a direct connection within a tenth of the lease.</summary>
-    public async Task<bool> PostgresAnswersAsync(string name, CancellationToken cancellationToken)
-    {
-        using var limit = new TimeLimit(new LeaderTiming(Config.Leader.Ttl).CleanStopTimeout, Time, cancellationToken);
-        try
-        {
-            var upstream = UpstreamOf(name);
-            return await Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, limit.Token).WaitAsync(limit.Token);
-        }
-        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
-        {
-            return false;
-        }
-    }
-
-    /// <summary>False only if a node's host has certainly not responded within the timeout.</summary>
-    public async Task<bool> HostAnswersAsync(string name, TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        var began = Time.GetTimestamp();
-        using var limit = new TimeLimit(timeout, Time, cancellationToken);
-        try
-        {
-            return await Peers.HostAnswersAsync(name, limit.Token);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            // If the timer was late, this process was stalled and may have missed the response.
-            return Time.GetElapsedTime(began) > timeout * 1.5;
-        }
     }
 
     /// <summary>A node's latest report; null if it has none, or the report's lease has expired.</summary>

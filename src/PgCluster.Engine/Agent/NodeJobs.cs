@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Agent;
 /// Runs a node's long tasks outside the main loop and the gate, one job at a time. Only the holder of the gate starts a job, so a round or
 /// command that finds no job has exclusive access to the server.
 /// </summary>
-internal sealed class NodeJobs(NodeContext node)
+internal sealed class NodeJobs(LongWork owner)
 {
     // Long enough for the rewind or the start of a small server, and shorter than the timeouts of operations.
     private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(10);
@@ -18,6 +18,8 @@ internal sealed class NodeJobs(NodeContext node)
 
     /// <summary>The running job; null if there is none.</summary>
     public RunningJob? Current => _current;
+
+    private NodeContext Node => owner.Node;
 
     /// <summary>Starts a job and returns immediately. If the job fails, its error is logged and included in the node's report.</summary>
     /// <param name="kind">One of <see cref="JobKinds"/>.</param>
@@ -36,7 +38,7 @@ internal sealed class NodeJobs(NodeContext node)
         }
 
         // The id comes from the clock, so that it does not repeat after the agent restarts.
-        var now = node.Time.GetUtcNow();
+        var now = Node.Time.GetUtcNow();
         _lastId = Math.Max(_lastId + 1, now.ToUnixTimeSeconds());
         var info = new NodeJob { Id = _lastId.ToString(CultureInfo.InvariantCulture), Kind = kind, StartedAt = now, Upstream = upstream };
         var job = _current = new RunningJob(info) { AdmitsCommands = admitsCommands };
@@ -48,7 +50,7 @@ internal sealed class NodeJobs(NodeContext node)
     /// Records that a job has started the server, unless the agent has cancelled the job. A step-down cancels the job and then stops the
     /// server, and that stop must not be mistaken for an operator's.
     /// </summary>
-    public void NoteStarted(RunningJob job) => node.Intend(i => job.Cancellation is { ByOperator: false } ? i : i.Started());
+    public void NoteStarted(RunningJob job) => Node.Intend(i => job.Cancellation is { ByOperator: false } ? i : i.Started());
 
     /// <summary>Cancels the running job, if any. The task completes when the job has ended, and never fails.</summary>
     public Task CancelAsync(string why) => _current is { } job ? CancelAsync(job, new JobCancellation(why)) : Task.CompletedTask;
@@ -58,7 +60,7 @@ internal sealed class NodeJobs(NodeContext node)
     {
         if (job.Cancel(cancellation))
         {
-            NodeLog.CancellingJob(node.Logger, job.Info, cancellation.Why);
+            NodeLog.CancellingJob(Node.Logger, job.Info, cancellation.Why);
         }
 
         return job.Ended;
@@ -67,7 +69,7 @@ internal sealed class NodeJobs(NodeContext node)
     /// <summary>See <see cref="INodeAgent.CancelJobAsync"/>.</summary>
     public async Task CancelForOperatorAsync(string id, string actor, CancellationToken cancellationToken)
     {
-        var name = node.Self.Name;
+        var name = Node.Self.Name;
         if (_current is not { } job || job.Info.Id != id)
         {
             throw new PgClusterException(Reason.PlanStale, $"job {id} is not running on {name}; it may have finished") { Target = name };
@@ -75,7 +77,7 @@ internal sealed class NodeJobs(NodeContext node)
 
         try
         {
-            await CancelAsync(job, new($"requested by {actor}", ByOperator: true)).WaitAsync(CommandTimeout, node.Time, cancellationToken);
+            await CancelAsync(job, new($"requested by {actor}", ByOperator: true)).WaitAsync(CommandTimeout, Node.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -92,7 +94,7 @@ internal sealed class NodeJobs(NodeContext node)
     {
         while (true)
         {
-            var gate = await node.EnterAsync(cancellationToken);
+            var gate = await Node.EnterAsync(cancellationToken);
             if (_current is not { AdmitsCommands: false } job)
             {
                 return gate;
@@ -108,7 +110,7 @@ internal sealed class NodeJobs(NodeContext node)
     {
         try
         {
-            await job.Ended.WaitAsync(timeout, node.Time, cancellationToken);
+            await job.Ended.WaitAsync(timeout, Node.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -119,9 +121,9 @@ internal sealed class NodeJobs(NodeContext node)
     private PgClusterException Busy(RunningJob job) =>
         new(
             Reason.LockHeld,
-            $"{node.Self.Name} is busy with a {job.Info}; wait for the job to finish, or cancel it with Stop-PgClusterJob")
+            $"{Node.Self.Name} is busy with a {job.Info}; wait for the job to finish, or cancel it with Stop-PgClusterJob")
         {
-            Target = node.Self.Name,
+            Target = Node.Self.Name,
         };
 
     private async Task RunAsync(RunningJob job, Func<RunningJob, CancellationToken, Task> work, CancellationToken cancellationToken)
@@ -134,7 +136,7 @@ internal sealed class NodeJobs(NodeContext node)
         }
         catch (OperationCanceledException e)
         {
-            var name = node.Self.Name;
+            var name = Node.Self.Name;
             error = job.Cancellation is not { } cause ? e : new PgClusterException(
                 cause.ByOperator ? Reason.Cancelled : Reason.PlanStale, $"the {job.Info} on {name} was cancelled: {cause.Why}", e)
             {
@@ -143,14 +145,14 @@ internal sealed class NodeJobs(NodeContext node)
         }
         catch (PgClusterException e)
         {
-            node.Failed(e);
+            Node.Failed(e);
             error = e;
         }
 #pragma warning disable CA1031 // Any error must end the job, or the node would stay busy forever.
         catch (Exception e)
 #pragma warning restore CA1031
         {
-            node.LogUnexpectedError(e);
+            Node.LogUnexpectedError(e);
             error = e;
         }
 
@@ -160,7 +162,7 @@ internal sealed class NodeJobs(NodeContext node)
         // After a failure, wait for the next regular round. A job that fails immediately would otherwise make the loop spin.
         if (error is null || job.Cancellation is not null)
         {
-            node.Wake();
+            Node.Wake();
         }
     }
 }

@@ -64,7 +64,7 @@ internal static partial class NodeLog
     public static partial void Advice(ILogger logger, string advice, string why);
 
     [LoggerMessage(2019, LogLevel.Warning, "Could not get failsafe confirmation from all other agents: {Error}")]
-    public static partial void NotVouchedFor(ILogger logger, string error);
+    public static partial void PromiseRefused(ILogger logger, string error);
 
     [LoggerMessage(2020, LogLevel.Error, "The agent does not manage this server: {Why}")]
     public static partial void ForeignServer(ILogger logger, string why);

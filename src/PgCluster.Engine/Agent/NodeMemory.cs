@@ -13,8 +13,28 @@ namespace PgCluster.Engine.Agent;
 /// </param>
 /// <param name="StrandedSince">The timestamp since which this standby has not been streaming; 0 while it streams.</param>
 internal sealed record NodeMemory(
-    bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterIdentity? Cluster, long LeaderlessSince, long StrandedSince)
+    bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterRecord? Cluster, long LeaderlessSince, long StrandedSince)
 {
-    /// <summary>See <see cref="NodeFailsafe.SeenTerm"/>. Without it, a reload during an outage of etcd would stop the primary.</summary>
+    /// <summary>The term that gets a promise. Without it, a reload during an outage of etcd would stop the primary.</summary>
     public string? SeenTerm { get; init; }
+
+    /// <summary>The leader of <see cref="SeenTerm"/>.</summary>
+    public string? SeenLeader { get; init; }
+
+    /// <inheritdoc cref="NodeReport.LeaderPosition"/>
+    public WalPosition? LeaderPosition { get; init; }
+
+    /// <inheritdoc cref="NodeContext.Policy"/>
+    public IReadOnlyDictionary<string, string>? Policy { get; init; }
+
+    /// <summary>The last recovery, whose result a client may not have read yet.</summary>
+    public RecoveryState? Recovery { get; init; }
+
+    public SideServerRecord? SideServer { get; init; }
+
+    /// <inheritdoc cref="RecordAge.Latest"/>
+    public StoreEntry? LatestRecord { get; init; }
+
+    /// <inheritdoc cref="RecordAge.IsOutdated"/>
+    public bool RecordsAreOutdated { get; init; }
 }

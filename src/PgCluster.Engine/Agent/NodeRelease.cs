@@ -28,7 +28,10 @@ internal sealed class NodeRelease(NodeContext node)
             await node.Server.Slots.ChangeSlotAsync(new SlotChange.Drop(slot.Name), cancellationToken);
         }
 
-        node.IsReleased = slots.Length == 0 && (server.State == NodeState.Running || server.IsReplayingDelayed)
-            && !SlotName.IsOurs(server.UpstreamSlot ?? "");
+        if (slots.Length == 0 && (server.State == NodeState.Running || server.IsReplayingDelayed)
+            && !SlotName.IsOurs(server.UpstreamSlot ?? ""))
+        {
+            node.NoteClusterReleased();
+        }
     }
 }

@@ -109,11 +109,8 @@ internal sealed class NodeRound(
     private async Task<PostgresStatus> ProbeAsync(bool starting, NodeJob? job, CancellationToken cancellationToken)
     {
         var status = await node.ProbeAsync(cancellationToken);
-        node.FoundRunning ??= status.PostmasterPid != 0;
-        if (status.State == NodeState.Running)
-        {
-            node.LastFailure = null;
-        }
+        node.ObserveServer(status, hasJob: job is not null);
+        start.Observe(status);
 
         // A server that was already down when the agent started is not treated as stopped by an operator, so it may rejoin later, when
         // there is a primary. The same applies to a shutdown that the previous agent may have requested, which a hung server completes much
@@ -129,8 +126,6 @@ internal sealed class NodeRound(
             node.Intend(i => i.Stop());
         }
 
-        var isStranded = status is { State: NodeState.NotStreaming, IsReplayingDelayed: false } && job is null;
-        node.StrandedSince = !isStranded ? 0 : node.StrandedSince == 0 ? node.Time.GetTimestamp() : node.StrandedSince;
         return status;
     }
 
@@ -150,7 +145,7 @@ internal sealed class NodeRound(
             && situation.Job?.OnlyStarts() != false)
         {
             // Start the watchdog in advance, so that a failover does not wait for it. It would exit while the data directory is missing.
-            node.Guard.Ensure(cancellationToken);
+            node.Guard.Ensure(situation.Server.PostmasterPid, cancellationToken);
         }
 
         if (!await MarkIfDeposedAsync(situation, action, cancellationToken))

@@ -12,8 +12,6 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 {
-    private const string AgentStops = "the agent is stopping";
-
     // How long a dead primary's listening sockets are held open if a pooler cannot be paused. After that, the port is free for an operator
     // who starts the server manually.
     private static readonly TimeSpan MaxSocketHold = TimeSpan.FromSeconds(1);
@@ -21,7 +19,6 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly NodeContext _node;
-    private readonly NodeFailsafe _failsafe;
     private readonly StandbyLease _standbyLease;
     private readonly LeaseGrant _grant;
     private readonly LeaseRevocation _revocation;
@@ -32,44 +29,44 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private readonly RoleWatch _roleWatch = new();
     private readonly RoleLoop _roles;
     private readonly SettingsLoop _settings;
-    private readonly NodeRecovery _recovery;
     private readonly CancellationTokenSource _stopping = new();
     private Task _rounds = Task.CompletedTask;
 
     /// <summary>
     /// Creates the agent of <paramref name="self"/>. <paramref name="guard"/> kills the server if this process cannot stop it.
-    /// <paramref name="hook"/> runs after every round of the role loop.
+    /// <paramref name="hook"/> runs after every round of the role loop. The caller owns <paramref name="work"/>.
     /// </summary>
     public NodeSupervisor(
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
         IClusterPeers peers,
         HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine,
-        IRoleHook? hook = null, BackupPorts? backups = null)
+        IRoleHook? hook = null, BackupPorts? backups = null, LongWork? work = null)
     {
         var config = membership.Config;
-        _node = new NodeContext(self, membership, server, directory, store, peers, consensus, guard, time, logger, version, machine)
+        _node = new NodeContext(
+            self, membership, server, directory, store, peers, work ?? new(), consensus, guard, time, logger, version, machine)
         {
             Backups = backups,
         };
-        _recovery = new NodeRecovery(_node);
+        _node.Work.Attach(_node);
         _roles = new RoleLoop(_node, _roleWatch, hook);
-        var synchronous = new SynchronousStandbyLoop(
-            self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, _node.IsCutOff, time, logger);
+        var synchronous = new SynchronousStandbyLoop(_node, _roleWatch.IsVoter, time, logger);
         var (check, fitness, rejoin) = (new PrimaryStartCheck(_node, directory), new LeaderFitness(_node), new NodeRejoin(_node));
         var stepDown = new NodeStepDown(_node);
         var start = new ServerStart(_node, stepDown);
-        var leader = new NodeLeader(_node, synchronous, check, stepDown, start);
+        var (acquisition, voter, failsafe) = (new LeaseAcquisition(_node, stepDown), new NodeVoter(_node), new NodeFailsafe(_node));
+        var election = new NodeElection(_node, voter);
+        var leader = new NodeLeader(_node, acquisition, synchronous, check, stepDown, start);
         var recovery = new PrimaryRecovery(_node, leader, stepDown, start, check);
-        var promotion = new NodePromotion(_node, leader, stepDown, synchronous);
-        _failsafe = new NodeFailsafe(_node);
+        var promotion = new NodePromotion(_node, acquisition, leader, election, stepDown, synchronous);
+        _node.Lease.RequestConfirmation = failsafe.RequestAsync;
         _standbyLease = new StandbyLease(_node, leader, guard, logger);
         _grant = new LeaseGrant(config.Leader.Ttl, time);
         _revocation = new LeaseRevocation(_node, _grant, logger);
-        var election = new NodeElection(_node, _failsafe);
         _failover = new AutomaticFailover(_node, stepDown, start, recovery, election, promotion);
-        _situation = new SituationTracker(_node, fitness, _failsafe, _standbyLease, _failover);
-        _leaderWatch = new LeaderWatch(_node, election);
-        Commands = new NodeCommands(_node, leader, start, election, promotion, _failsafe, rejoin, _roles, _stopping.Token);
+        _situation = new SituationTracker(_node, fitness, _standbyLease, _failover);
+        _leaderWatch = new LeaderWatch(_node, voter);
+        Commands = new NodeCommands(_node, leader, start, voter, promotion, failsafe, rejoin, _roles, _stopping.Token);
         var actions = new NodeActions(
             _node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
         _settings = new SettingsLoop(_node, new LimitRestart(_node, start, () => IsClusterSuspended));
@@ -83,10 +80,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     public ISettingsAgent Settings => new SettingsCommands(_node);
 
-    public IBackupAgent Backups => new BackupCommands(_node, _recovery);
+    public IBackupAgent Backups => new BackupCommands(_node, _node.Work.Recovery);
 
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
-    public NodeMemory Memory => _node.Memory with { SeenTerm = _failsafe.SeenTerm };
+    public NodeMemory Memory => _node.Memory;
 
     public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
 
@@ -110,37 +107,30 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>
     /// Restores the previous agent's state; null for none. Call it after that agent has stopped, and before <see cref="RunAsync"/>.
     /// </summary>
-    public void ContinueFrom(NodeMemory? memory)
-    {
-        if (memory is not null)
-        {
-            _node.Memory = memory;
-            _failsafe.Saw(memory.SeenTerm);
-        }
-
-        _failsafe.AssumePromised();
-    }
+    public void ContinueFrom(NodeMemory? memory) => _node.ContinueFrom(memory);
 
     /// <summary>Runs until cancelled. The server is left as it is.</summary>
     public override async Task RunAsync(CancellationToken cancellationToken)
     {
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
         var token = linked.Token;
-        Task[] loops =
-        [
-            TrackAsync(StoreKeys.Leader, false, seen => _leaderWatch.OnLeaderKey(seen, token), token),
-            TrackAsync(_node.Keys.Primary, false, _leaderWatch.OnPrimaryKey, token),
-            TrackAsync(StoreKeys.Cluster, false, _ => _node.Wake(), token),
-            TrackAsync(StoreKeys.Members, true, _ => _situation.MembersChanged(), token),
-            TrackAsync(StoreKeys.Roles, false, _roleWatch.Apply, token),
+        var watching = _node.Loops.RunAsync(
+            [
+                Watch(StoreKeys.Leader, seen => _leaderWatch.OnLeaderKey(seen, token)),
+                Watch(_node.Keys.Primary, _leaderWatch.OnPrimaryKey),
+                Watch(StoreKeys.Cluster, _ => _node.Wake()),
+                Watch(StoreKeys.Members, _ => _situation.MembersChanged(), isPrefix: true),
+                Watch(StoreKeys.Roles, _roleWatch.Apply),
 
-            // Record heartbeats as they arrive. A round would see them late.
-            TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
-            _standbyLease.RunAsync(token), _revocation.RunAsync(token), WatchBackendsAsync(token), _settings.RunAsync(token),
-            WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token),
-            new BackupLoop(_node, _recovery).RunAsync(token),
-        ];
-        var watching = Task.WhenAll(loops.Select(loop => LogFailureAsync(loop, token)));
+                // Record heartbeats as they arrive. A round would see them late.
+                Watch(StoreKeys.LeaderHeartbeat, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0)),
+                ("standby lease", _standbyLease.RunAsync), ("lease revocation", _revocation.RunAsync),
+                ("backend crashes", WatchBackendsAsync), ("settings", _settings.RunAsync), ("postmaster exit", WatchProcessAsync),
+                ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
+                ("WAL archive", stop => new ArchiveLoop(_node).RunAsync(stop)),
+                ("backups", stop => new BackupLoop(_node, _node.Work.Recovery).RunAsync(stop)),
+            ],
+            token);
 
         // Assigned before the first round, because rounds can complete synchronously while another thread disposes the agent.
         var rounds = new TaskCompletionSource<Task>();
@@ -149,7 +139,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         await _rounds;
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _node.Jobs.CancelAsync(AgentStops);
+        await _node.Work.DetachAsync();
     }
 
     /// <summary>
@@ -159,7 +149,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public override async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
     {
         while (!_round.HasActed || !_node.Lease.CanHandOff || _node.Intent.StoppedFor is not null || !_failover.IsAtRest
-            || !_standbyLease.TryWithdrawForHandoff())
+            || _node.Work.PreventsHandoff || !_standbyLease.TryWithdrawForHandoff())
         {
             await Task.Delay(PollInterval, _node.Time, cancellationToken);
         }
@@ -183,7 +173,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        await Task.WhenAll(_rounds, _node.Jobs.CancelAsync(AgentStops), Commands.ReturnTimer, _failover.Unfinished, _leaderWatch.Unfinished)
+        await Task.WhenAll(_rounds, _node.Work.DetachAsync(), Commands.ReturnTimer, _failover.Unfinished, _leaderWatch.Unfinished)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _node.Lease.DisposeAsync();
         await _node.Report.DisposeAsync();
@@ -193,19 +183,6 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     private protected override Task ReconcileAsync(CancellationToken cancellationToken) => _round.RunAsync(cancellationToken);
-
-    /// <summary>The loops are awaited only at shutdown, so one that fails earlier would otherwise end unnoticed.</summary>
-    private async Task LogFailureAsync(Task loop, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await loop;
-        }
-        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
-        {
-            _node.LogUnexpectedError(new InvalidOperationException("a background loop has ended; reload the agent to restart it", e));
-        }
-    }
 
     private async Task WatchProcessAsync(CancellationToken cancellationToken)
     {

@@ -6,8 +6,24 @@ namespace PgCluster.Engine.Agent;
 /// <summary>The jobs that start the server without changing its data. Neither has a timeout, because recovery may take hours.</summary>
 internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
 {
+    private readonly StartBackoff _backoff = new(node.Time);
+    private bool _hasFailedAsPrimary;
+
+    /// <summary>True while it is too early to retry a failed start automatically.</summary>
+    public bool IsBackingOff => _backoff.IsOn();
+
     /// <summary>Called with true when the primary accepts connections, and with false when it has failed to start.</summary>
     public Action<bool>? OnPrimaryStartEnded { get; set; }
+
+    /// <summary>A server that runs ends the series of failures, no matter who has started it.</summary>
+    public void Observe(PostgresStatus status)
+    {
+        if (status.State is NodeState.Running or NodeState.NotStreaming)
+        {
+            _hasFailedAsPrimary = false;
+            _backoff.End();
+        }
+    }
 
     /// <summary>
     /// Starts the primary under the leader lease, and steps down if that fails. <see cref="LeaderFitness"/> decides in each round whether
@@ -29,7 +45,10 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
                 // An agent that is stopping leaves the server to its successor, and a step-down in progress stops it anyway.
                 if (!cancellationToken.IsCancellationRequested && job.Cancellation is not { ByOperator: false })
                 {
-                    await stepDown.RunInJobAsync($"PostgreSQL could not be restarted in place: {job.Cancellation?.Why ?? e.Message}");
+                    await stepDown.RunInJobAsync(
+                        $"PostgreSQL could not be restarted in place: {job.Cancellation?.Why ?? e.Message}", isRepeat: _hasFailedAsPrimary);
+                    _hasFailedAsPrimary = true;
+                    _backoff.Fail();
                     OnPrimaryStartEnded?.Invoke(false);
                 }
 
@@ -63,6 +82,11 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
             }
 
             await start;
+        }
+        catch (PgClusterException)
+        {
+            _backoff.Fail();
+            throw;
         }
         catch (OperationCanceledException) when (job.Cancellation is { ByOperator: true })
         {

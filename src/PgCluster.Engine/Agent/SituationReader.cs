@@ -4,22 +4,21 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>What one round has read from etcd.</summary>
-/// <param name="Generation">The <see cref="IClusterStore.Generation"/> at which <paramref name="State"/> was read.</param>
+/// <param name="Generation">The <see cref="RecordAge.Generation"/> at which <paramref name="State"/> was read.</param>
 /// <param name="LeaderReport">The leader's report; null if this node is the leader, or there is no leader or no report.</param>
 /// <param name="WaitsFor">See <see cref="NodeContext.WaitsFor"/>.</param>
 internal sealed record StoreReading(ClusterState State, int Generation, NodeReport? LeaderReport, string? WaitsFor);
 
-/// <summary>Reads a round's input from etcd. It has no side effects on etcd or on the agent.</summary>
+/// <summary>Reads a round's input from etcd.</summary>
 internal static class SituationReader
 {
     /// <param name="lastLeader">The leader in the previous round. It usually still is, so its report is read in the same request.</param>
     public static async Task<StoreReading> ReadAsync(NodeContext node, string? lastLeader, CancellationToken cancellationToken)
     {
         var expected = lastLeader == node.Self.Name ? null : lastLeader;
-        var state = await ClusterState.ReadAsync(
-            node.Store, node.Config, expected is null ? [StoreKeys.Settings] : [StoreKeys.Settings, StoreKeys.Nodes + expected],
-            cancellationToken);
-        var generation = node.Store.Generation;
+        var state = await node.ReadStateAsync(
+            expected is null ? [StoreKeys.Settings] : [StoreKeys.Settings, StoreKeys.Nodes + expected], cancellationToken);
+        var generation = node.Records.Generation;
         var report = state.Leader is not { Node: var leader } || leader == node.Self.Name ? null
             : leader != expected ? await node.ReportOfAsync(leader, cancellationToken)
             : state[StoreKeys.Nodes + expected] is { } entry ? NodeReport.FromJson(entry.Value)

@@ -5,8 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>Updates the agent's state from each round's probe and etcd read, and builds the input of <see cref="NodeRule"/>.</summary>
-internal sealed class SituationTracker(
-    NodeContext node, LeaderFitness fitness, NodeFailsafe failsafe, StandbyLease standbyLease, AutomaticFailover failover)
+internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, StandbyLease standbyLease, AutomaticFailover failover)
 {
     // The members are read again whenever their watch reports a change or a gap.
     private volatile bool _membersDue = true;
@@ -33,19 +32,12 @@ internal sealed class SituationTracker(
         {
             NodeLog.StoreWentBack(node.Logger);
             node.Silence.Reset();
+            _membersDue = true;
         }
 
         var state = State = await node.UpdateSuspensionsAsync(reading.State, cancellationToken);
-        var identity = state.IsReleased ? null : ClusterIdentity.InForce(node.Cluster, state.Cluster);
-        node.IsReleased &= state.IsReleased;
-        if (node.Cluster?.IsForeign(identity?.SystemIdentifier) == true)
-        {
-            (node.LastLeaderReport, node.HasRewrittenWal) = (null, false);
-        }
-
-        (node.Cluster, node.Restore) = (identity, state.Restore);
+        node.Observe(state, reading.WaitsFor);
         await VerifyMembersAsync(cancellationToken);
-        node.WaitsFor = reading.WaitsFor;
         node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended && !state.IsReleased;
 
         if (reading.LeaderReport is { Postgres: { Role: NodeRole.Primary, State: NodeState.Running } } successor)
@@ -55,11 +47,9 @@ internal sealed class SituationTracker(
 
         var leader = TrackLeader(state);
         var report = leader is null ? null : reading.LeaderReport;
-        node.LastLeaderReport = report ?? node.LastLeaderReport;
-        failsafe.Saw(leader?.Term);
-        failsafe.EndIfLeaderHasLeft(state);
+        node.ObserveLeader(leader, report);
+        node.Promises.Observe(state, leader);
         standbyLease.Saw(state.StandbyLease);
-        node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
         var unfit = await fitness.JudgeAsync(status, state, cancellationToken);
         return new NodeSituation(node.Self.Name, status)
         {
@@ -86,7 +76,7 @@ internal sealed class SituationTracker(
             Stranded = IsStranded(status, state),
             ElectionIsOverdue = node.ElectionIsOverdue,
             Unfit = unfit,
-            Promised = failsafe.IsPromised,
+            Promised = node.Promises.IsPromised,
             Mode = node.Config.Failover.Mode,
             Suspended = state.IsSuspended,
         };
@@ -95,10 +85,10 @@ internal sealed class SituationTracker(
     /// <summary>
     /// A standby that missed the election can be ahead of the winner. It is inspected at once, because commits may be waiting for it.
     /// </summary>
-    private bool IsStranded(PostgresStatus status, ClusterState state) => node.StrandedSince != 0
-        && (node.Time.GetElapsedTime(node.StrandedSince) > node.Config.Failover.FollowTimeout / 3
+    private bool IsStranded(PostgresStatus status, ClusterState state) => node.Rejoin.StrandedSince != 0
+        && (node.Time.GetElapsedTime(node.Rejoin.StrandedSince) > node.Config.Failover.FollowTimeout / 3
             || (state.Synchronous?.Previous?.EndsAt is { } fork && status.Timeline == fork.Timeline && status.Lsn > fork.Lsn
-                && node.InspectedTerm != state.Leader?.Term));
+                && node.Rejoin.InspectedTerm != state.Leader?.Term));
 
     /// <summary>
     /// Measures another leader's silence. Returns the leader; null if there is none, or its watchdog has killed its server.
@@ -114,7 +104,7 @@ internal sealed class SituationTracker(
         var suspected = node.Silence.UntilSuspected(leader, state.LastLeader, state.Heartbeat);
         var killed = node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat);
         var mayBeReplaced = node.Config.Failover.Mode == FailoverMode.Automatic && !state.IsSuspended && !state.IsReleased
-            && !failsafe.IsPromised;
+            && !node.Promises.IsPromised;
         failover.OnOtherLeader(leader, suspected, killed, mayBeReplaced);
         NextSilence = suspected > TimeSpan.Zero ? suspected : killed;
         return killed == TimeSpan.Zero ? null : leader;

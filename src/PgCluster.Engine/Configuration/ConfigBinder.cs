@@ -139,4 +139,8 @@ internal sealed record ConfigSources
 /// <param name="Config">The values.</param>
 /// <param name="Origins">Where each came from.</param>
 /// <param name="File">The file it was read from; null when none.</param>
-internal sealed record LoadedConfig(ClusterConfig Config, ConfigOrigins Origins, string? File);
+internal sealed record LoadedConfig(ClusterConfig Config, ConfigOrigins Origins, string? File)
+{
+    /// <summary>The flags that were applied, by the path of their option; null for none.</summary>
+    public IReadOnlyDictionary<string, string>? Flags { get; init; }
+}

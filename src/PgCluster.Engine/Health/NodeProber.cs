@@ -74,7 +74,7 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
         }
         else if (!probe.Accepts)
         {
-            parts.Add($"PostgreSQL is {server.State}: {server.Evidence}");
+            parts.Add(server.SessionFault ?? $"PostgreSQL is {server.State}: {server.Evidence}");
         }
 
         if (!probe.PostgresAnswers)
@@ -106,5 +106,5 @@ internal sealed record NodeProbe(string Node, long StartedAt, TimeSpan Latency, 
     public bool IsPgcm { get; init; }
 
     /// <summary>True when the agent answers and says that PostgreSQL accepts connections.</summary>
-    public bool Accepts => Report?.Postgres.State is NodeState.Running or NodeState.NotStreaming;
+    public bool Accepts => Report?.Postgres is { State: NodeState.Running or NodeState.NotStreaming, SessionFault: null };
 }

@@ -38,6 +38,11 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                 Options.MigrateTimeout,
                 Guarded(UntilFencedAsync));
         }
+        else if (Plan.Forced && view.Nodes.Where(n => n.Report?.IsPromised == true).Select(n => n.Name).ToArray() is [_, ..] promised)
+        {
+            Step("fence", "wait until the promises to the last leader have expired (leader.failsafe)", promised,
+                Config.Leader.Ttl + Options.MigrateTimeout, Guarded(ct => UntilPromisesExpireAsync(promised, ct)));
+        }
 
         RecheckStep(RecheckNodesAsync);
         if (Plan.Forced)
@@ -76,7 +81,11 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     protected override async Task<string> LockAsync(CancellationToken cancellationToken)
     {
         var held = await base.LockAsync(cancellationToken);
-        var decision = new OperationDecision(Plan.Id, DecisionState.Running, Plan.From, Target.Name) { Fences = _fences ? true : null };
+        var decision = new OperationDecision(Plan.Id, DecisionState.Running, Plan.From, Target.Name)
+        {
+            Fences = _fences ? true : null,
+            Waivers = !Plan.Forced ? [] : Request.AllowDataLoss ? [Waiver.UnprovenStop, Waiver.DataLoss] : [Waiver.UnprovenStop],
+        };
         var announced = await Store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision)],
             [new StoreOperation.Put(StoreKeys.Operation, decision.ToJson())],
@@ -153,6 +162,16 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         }
 
         return $"{From} has released the leader lease";
+    }
+
+    private async Task<string> UntilPromisesExpireAsync(string[] nodes, CancellationToken cancellationToken)
+    {
+        while ((await Store.GetReportsAsync(cancellationToken)).Any(report => report.IsPromised == true && nodes.Contains(report.Name)))
+        {
+            await Task.Delay(Config.Agent.ProbeInterval / 4, Time, cancellationToken);
+        }
+
+        return "no agent confirms the last leader";
     }
 
     private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)
@@ -251,7 +270,8 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         {
             return Promoted(await Peers.Node(Target.Name).PromoteAsync(Token, cancellationToken));
         }
-        catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost)
+        catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost or Reason.TargetNotEligible
+            or Reason.OldPrimaryStillRunning or Reason.DataLossNotAllowed)
         {
             // The agent returns these reasons only if the decision was not written, so an undo is safe.
             throw e.AsUndoSafe();

@@ -95,9 +95,19 @@ internal static class NativeFailoverChecks
 
         // After a promotion that failed, the published node already runs as a standby.
         var isHarmless = fenced || CommitQuorum.IsStandby(old?.Postgres);
+        const string StopIt = "stop that server or start its agent; a promotion now would create a second primary";
+        var unseen = view.Nodes.FirstOrDefault(n => n.Name == view.LastLeader?.Node && n.Postgres is null)?.Name;
         yield return view.PublishedPrimaryAnswers && !isHarmless
             ? new("OldPrimaryGone", CheckStatus.Failed, $"PostgreSQL on {old?.Name} still responds at {view.PublishedPrimary?.Value}",
-                "stop that server or start its agent; a promotion now would create a second primary", Reason.OldPrimaryStillRunning)
+                StopIt, Reason.OldPrimaryStillRunning)
+            : unseen is not null && view.LastLeaderWitnesses.Count > 0
+            ? new("OldPrimaryGone", CheckStatus.Failed,
+                $"PostgreSQL on {unseen} still responds to {string.Join(", ", view.LastLeaderWitnesses)}", StopIt,
+                Reason.OldPrimaryStillRunning)
+            : unseen is not null && view.LastLeader!.MayStillRun
+            ? new("OldPrimaryGone", CheckStatus.Warning,
+                $"{unseen} does not respond, but its software watchdog was disarmed, so it may still be running",
+                $"make sure that PostgreSQL on {unseen} is stopped, or power off its host", Reason.OldPrimaryStillRunning)
             : new("OldPrimaryGone", CheckStatus.Passed,
                 old is null ? "no primary has ever been published in etcd"
                 : isHarmless ? $"{old.Name} is not running as a primary ({(fenced ? $"state {old.Node.State}" : $"role {old.Node.Role}")})"

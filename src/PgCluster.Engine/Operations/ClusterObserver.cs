@@ -103,10 +103,19 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             Leader = state.Leader,
             LastLeader = state.LastLeader,
             Lock = state.Lock,
+            Policy = state.Policy,
         };
         if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
         {
             view = view with { PublishedPrimaryAnswers = await _peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken) };
+        }
+
+        if (state is { Leader: null, LastLeader: { Left: null } last })
+        {
+            // The report of an agent that does not respond may be old.
+            var witnesses = (await ListOrEmptyAsync(StoreKeys.Health, cancellationToken)).Select(e => HealthReport.FromJson(e.Value))
+                .Where(report => report?.Votes.Any(vote => vote.Node == last.Node && vote.Postgres) == true).Select(r => r!.Observer);
+            view = view with { LastLeaderWitnesses = [.. witnesses.Intersect(view.Nodes.Where(n => n.Answers).Select(n => n.Name))] };
         }
 
         return view;
@@ -204,6 +213,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                 server)
             {
                 IsAhead = isAhead,
+                Report = a.Report,
                 Address = a.Report?.Address,
                 CannotLead = a.Report?.CannotLead,
                 Settings = a.Report?.Settings,

@@ -53,6 +53,12 @@ internal sealed record ClusterView
     /// </summary>
     public bool PublishedPrimaryAnswers { get; init; }
 
+    /// <summary>The health observers that still reach a last leader whose lease has expired.</summary>
+    public IReadOnlyList<string> LastLeaderWitnesses { get; init; } = [];
+
+    /// <inheritdoc cref="ClusterState.Policy"/>
+    public IReadOnlyDictionary<string, string>? Policy { get; init; }
+
     /// <summary>The holder of the leader lease; null when there is no leader.</summary>
     public LeaderRecord? Leader { get; init; }
 
@@ -84,6 +90,9 @@ internal sealed record ClusterView
 internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgres)
 {
     public string Name => Node.Name;
+
+    /// <summary>The report of its agent; null when the agent does not respond.</summary>
+    public NodeReport? Report { get; init; }
 
     /// <summary>The server's host and port in its own agent's configuration; null when the agent did not report them.</summary>
     public string? Address { get; init; }

@@ -42,10 +42,12 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 
     public override async Task RunAsync(CancellationToken cancellationToken)
     {
-        var watching = Task.WhenAll(
-            WatchPacemakerAsync(cancellationToken),
-            TrackAsync(_node.Keys.Primary, false, _ => _node.Wake(), cancellationToken),
-            TrackAsync(StoreKeys.Suspended, true, _ => _node.Wake(), cancellationToken));
+        var watching = Loops.RunAsync(
+            [
+                ("watch of Pacemaker", WatchPacemakerAsync), Watch(_node.Keys.Primary, _ => _node.Wake()),
+                Watch(StoreKeys.Suspended, _ => _node.Wake(), isPrefix: true),
+            ],
+            cancellationToken);
         await RunRoundsAsync(cancellationToken);
         await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

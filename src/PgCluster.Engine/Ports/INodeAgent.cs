@@ -76,15 +76,15 @@ internal interface INodeAgent : ICommonNodeAgent
 {
     /// <summary>
     /// Detaches the node's standby from its upstream, and reports its WAL position. Throws <see cref="Reason.PlanStale"/>, without changing
-    /// anything, while there is a leader.
+    /// anything, while there is a leader, and <see cref="Reason.OldPrimaryStillRunning"/> if a forced failover would replace a running one.
     /// </summary>
     Task<NodeReport> VoteAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Promises a leader that cannot write to etcd not to vote or be elected for one lease length (leader.failsafe). Throws
-    /// <see cref="Reason.PlanStale"/> if that leader and term are not the last that the agent has seen, or the agent has voted since.
+    /// Promises a leader that cannot write to etcd not to vote or be elected for the length of its lease (leader.failsafe). Throws
+    /// <see cref="Reason.PlanStale"/> if the agent has since voted or seen another leader, or the leader has failed and can be replaced.
     /// </summary>
-    Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken);
+    Task PromiseAsync(PromiseRequest request, CancellationToken cancellationToken);
 
     /// <summary>
     /// Checks that <paramref name="target"/> is streaming, and stops the primary with a fast shutdown. The agent restarts it as the primary
@@ -103,7 +103,7 @@ internal interface INodeAgent : ICommonNodeAgent
 
     /// <summary>
     /// Decides the operation in etcd in favor of this node, promotes the server and publishes its address. Throws
-    /// <see cref="Reason.PlanStale"/> or <see cref="Reason.LockLost"/>, without changing anything, if the decision is refused.
+    /// the <see cref="Rules.LeaseAdmission.Refusal"/> or <see cref="Reason.LockLost"/> if the decision is not written.
     /// </summary>
     Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken);
 

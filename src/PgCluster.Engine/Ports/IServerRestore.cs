@@ -15,6 +15,9 @@ internal interface IServerRestore
     Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
         Func<Lsn, ClusterBackup> backupBefore, Action<string> progress, CancellationToken cancellationToken);
 
+    /// <summary>Takes over the temporary server of the previous agent process; null if it is no longer running.</summary>
+    IRestoredCopy? Adopt(SideServerRecord record);
+
     /// <summary>Removes the copy and the temporary server that an earlier agent left behind.</summary>
     Task RemoveCopyAsync(CancellationToken cancellationToken);
 
@@ -35,6 +38,8 @@ internal interface IServerRestore
 internal interface IRestoredCopy : IAsyncDisposable
 {
     RestoredServer Server { get; }
+
+    SideServerRecord Describe();
 
     /// <summary>Ends the recovery, and runs pg_amcheck on all databases.</summary>
     Task CheckAsync(CancellationToken cancellationToken);

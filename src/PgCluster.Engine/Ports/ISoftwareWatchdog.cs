@@ -19,6 +19,10 @@ internal interface ISoftwareWatchdog
     /// </exception>
     Task EnsureAsync(CancellationToken cancellationToken);
 
+    /// <summary>Returns when the watchdog has found this postmaster by its own search, or the postmaster has exited.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: it would not fence this server.</exception>
+    Task ConfirmAsync(int postmaster, CancellationToken cancellationToken);
+
     /// <summary>
     /// Sets the deadline at which all server processes are killed, unless it is set again or <see cref="Disarm"/> is called first.
     /// </summary>

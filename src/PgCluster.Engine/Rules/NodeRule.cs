@@ -106,7 +106,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     public NodeJob? Job { get; init; }
 
     /// <summary>The cluster's system identifier as recorded in etcd; null when none is recorded yet.</summary>
-    public ClusterIdentity? Cluster { get; init; }
+    public ClusterRecord? Cluster { get; init; }
 
     /// <summary>The last restore of the cluster; null when there was none.</summary>
     public RestoreRecord? Restore { get; init; }
@@ -261,7 +261,7 @@ internal static class NodeRule
     /// <summary>
     /// A standby may serve reads while etcd is unreachable. A primary starts only when etcd confirms that it is still the primary.
     /// </summary>
-    public static bool StartsWithoutStore(PostgresStatus? server, ClusterIdentity? cluster) =>
+    public static bool StartsWithoutStore(PostgresStatus? server, ClusterRecord? cluster) =>
         server is { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby, Restoring: false, HalfRewound: false }
         && cluster?.IsForeign(server.SystemIdentifier) != true;
 

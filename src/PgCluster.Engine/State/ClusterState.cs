@@ -32,7 +32,10 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Synchronous], EngineJson.Default.SynchronousPolicyRecord);
 
     /// <summary>Which database system the cluster is.</summary>
-    public ClusterIdentity? Cluster => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterIdentity);
+    public ClusterRecord? Cluster => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterRecord);
+
+    /// <summary>The policy in force. Null if the last leader's version does not maintain it: each node then follows its file.</summary>
+    public IReadOnlyDictionary<string, string>? Policy => LastLeader?.FilePolicy is null ? null : Cluster?.Policy;
 
     /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
     public RestoreRecord? Restore => EngineJson.ReadOrRefuse(this[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore

@@ -33,7 +33,7 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(ClusterSuspension))]
 [JsonSerializable(typeof(NodeSuspension))]
 [JsonSerializable(typeof(State.RejoinSituation))]
-[JsonSerializable(typeof(State.ClusterIdentity))]
+[JsonSerializable(typeof(State.ClusterRecord))]
 [JsonSerializable(typeof(State.MemberRecord))]
 [JsonSerializable(typeof(InheritedOptions))]
 [JsonSerializable(typeof(ScheduledOperation))]

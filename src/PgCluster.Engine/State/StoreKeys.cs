@@ -80,6 +80,9 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>Prefix of the accepted revisions of <see cref="Settings"/>, without their secrets.</summary>
     public const string SettingsHistory = "/settings-history/";
 
+    /// <summary>The standby that is restarting to lower its limits, under a lease that is not renewed.</summary>
+    public const string RestartTurn = "/restart-turn";
+
     /// <summary>Prefix of the records about backups.</summary>
     public const string Backup = "/backup/";
 

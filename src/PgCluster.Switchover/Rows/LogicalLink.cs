@@ -136,7 +136,13 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         // From PostgreSQL 16 on a worker applies changes as each table's owner, and refuses a table that forces row security on that owner.
         var asOwner = connection.PostgreSqlVersion.Major >= 16 && await Sql.ScalarAsync<bool>(
             connection, "SELECT EXISTS (SELECT FROM pg_class WHERE relforcerowsecurity)", cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher, asOwner), cancellationToken)
+
+        // The publisher discards what is confirmed to it, so a standby that may be promoted must have it first. The wait slows the apply.
+        var hasStandbys = await Sql.ScalarAsync<bool>(
+            connection,
+            "SELECT current_setting('synchronous_standby_names') <> '' OR EXISTS (SELECT FROM pg_replication_slots WHERE plugin IS NULL)",
+            cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher, asOwner, hasStandbys), cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -376,7 +382,8 @@ internal sealed class ApplyWatch(TimeProvider time)
 internal static class Subscriptions
 {
     /// <summary>Subscribes to the publication and the slot of that name. The server connects to the publisher at once.</summary>
-    internal static string Create(NpgsqlConnection subscriber, string name, LibpqUri publisher, bool runAsOwner = false)
+    internal static string Create(
+        NpgsqlConnection subscriber, string name, LibpqUri publisher, bool runAsOwner = false, bool isSynchronous = true)
     {
         var superuser = Sql.IsSuperuser(subscriber);
         var info = ConnectionInfo.TryParse(publisher.ToConnectionInfo(name))!.With("options", SessionDefaults.Options(publisher, major: 0));
@@ -386,6 +393,6 @@ internal static class Subscriptions
         return $"{Sql.Unlogged(subscriber)}CREATE SUBSCRIPTION {TableName.Quote(name)} CONNECTION {TableName.Literal(info.ToString())} "
             + $"PUBLICATION {TableName.Quote(name)} "
             + $"WITH (create_slot = false, slot_name = {TableName.Literal(name)}, copy_data = false, enabled = true"
-            + (runAsOwner ? ", run_as_owner = true)" : ")");
+            + (isSynchronous ? ", synchronous_commit = on" : "") + (runAsOwner ? ", run_as_owner = true)" : ")");
     }
 }

@@ -13,6 +13,9 @@ internal sealed record SwitchoverDefinition(SwitchoverOptions Options, Switchove
     /// <summary>The id of the database that the run leads to; null before the first run, and where an earlier version wrote this.</summary>
     public Guid? TargetId { get; init; }
 
+    /// <summary>The timeline of the target when the copy began; null when unknown.</summary>
+    public string? TargetTimeline { get; init; }
+
     /// <summary>True in the database that the run led to: there it is no run to go on with.</summary>
     public bool Arrived { get; init; }
 

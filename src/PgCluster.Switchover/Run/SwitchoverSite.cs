@@ -21,6 +21,7 @@ internal sealed class SwitchoverSite(
     private readonly SchemaWatch _watch = new SchemaWatch(databases.Source, catalog.Outline, definition.Options, time);
     private readonly TargetOpening _opening = new(databases, catalog, definition, runId);
     private readonly OtherWriters _others = new(databases, catalog, definition, time);
+    private readonly TargetFailover _failover = new(databases.Target);
     private IReadOnlyList<string> _relations = [];
     private NpgsqlConnection? _session;
     private WriteFence? _fence;
@@ -39,7 +40,9 @@ internal sealed class SwitchoverSite(
         await new SwitchoverGuards(limits).HoldAsync(_session, SwitchoverGuard.Session, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(_session, SwitchoverPointer.Idle, SwitchoverPointer.InProgress, cancellationToken)
             .ConfigureAwait(false);
-        await SwitchoverObjects.DefineAsync(_session, runId, definition.ToJson(), cancellationToken).ConfigureAwait(false);
+        var stored = await SwitchoverObjects.ReadAsync(_session, cancellationToken).ConfigureAwait(false);
+        var current = await _failover.BeginAsync(definition, stored?.Defined, cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(_session, runId, current.ToJson(), cancellationToken).ConfigureAwait(false);
         if (!definition.Rollback)
         {
             if (await SchemaOutline.SinceKeptAsync(_session, catalog.Outline, cancellationToken)
@@ -184,8 +187,12 @@ internal sealed class SwitchoverSite(
     public Task<string> UndoPrepareStopAsync(CancellationToken cancellationToken) => _others.ResumeAsync(cancellationToken);
 
     public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
-        new LiveVerification(this, databases, Options, limits.LockTimeout + limits.IdleInTransactionTimeout, time)
-            .RunAsync(catalog.Tables, drain, cancellationToken);
+        _failover.VerifyAsync(
+            Options.Verify,
+            mode => new LiveVerification(
+                    this, databases, Options with { Verify = mode }, limits.LockTimeout + limits.IdleInTransactionTimeout, time)
+                .RunAsync(catalog.Tables, drain, cancellationToken),
+            cancellationToken);
 
     public async Task<string> FenceAsync(CancellationToken cancellationToken)
     {
@@ -209,7 +216,11 @@ internal sealed class SwitchoverSite(
 
     public Task<string> CopySequencesAsync(CancellationToken cancellationToken) => _others.CopySequencesAsync(Fence, cancellationToken);
 
-    public Task<string> OpenTargetAsync(CancellationToken cancellationToken) => _opening.OpenAsync(cancellationToken);
+    public async Task<string> OpenTargetAsync(CancellationToken cancellationToken)
+    {
+        await _failover.ThrowIfUnverifiedAsync(cancellationToken).ConfigureAwait(false);
+        return await _opening.OpenAsync(cancellationToken).ConfigureAwait(false);
+    }
 
     public Task<string> CloseTargetAsync(CancellationToken cancellationToken) => _opening.CloseAsync(cancellationToken);
 

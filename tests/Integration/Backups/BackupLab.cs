@@ -149,11 +149,11 @@ public class BackupLab : ClusterLab
         await WriteAsync("SELECT string_agg(setting, ' ') FROM pg_settings"),
     ];
 
-    internal Task<ClusterBackup> BackUpAsync(BackupType type = BackupType.Full) => Cluster.BackUpAsync(type, null, Token);
+    internal Task<ClusterBackup> BackUpAsync(BackupType type = BackupType.Full) => Cluster.Backups.BackUpAsync(type, null, Token);
 
-    internal async Task<string[]> LabelsAsync() => [.. (await Cluster.GetBackupsAsync(Token)).Backups.Select(backup => backup.Label)];
+    internal async Task<string[]> LabelsAsync() => [.. (await Cluster.Backups.ListAsync(Token)).Backups.Select(backup => backup.Label)];
 
-    internal Task<BackupTestResult> TestAsync(string? label = null) => Cluster.TestBackupAsync(null, label, null, null, Token);
+    internal Task<BackupTestResult> TestAsync(string? label = null) => Cluster.Backups.TestAsync(null, label, null, null, Token);
 
     internal Task<PlannedRestore> PlanAsync(string to, bool sideServer = false) =>
         Cluster.PrepareAsync(new RestoreRequest { To = to, SideServer = sideServer, Actor = "it@here" }, null, Token);

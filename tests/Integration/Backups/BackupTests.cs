@@ -17,7 +17,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         var before = await lab.Files.DescribeAsync();
 
         string? rows = null;
-        var test = await lab.Cluster.TestBackupAsync(null, null, async server =>
+        var test = await lab.Cluster.Backups.TestAsync(null, null, async server =>
         {
             rows = await lab.AskAsync(server.Port, "SELECT count(*) FROM proven");
             await lab.AskAsync(server.Port, "DROP TABLE proven; SELECT pg_switch_wal(); CHECKPOINT");
@@ -45,7 +45,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.Files.WithoutAsync((await lab.Files.FindAsync(segment + "-")).Single(), async () =>
         {
             Assert.Matches($"{segment} is missing from the archive, so no time after .* UTC", await lab.FailedAsync("BackupWal"));
-            Assert.Equal(segment, (await lab.Cluster.GetBackupsAsync(Token)).Ranges[^1].MissingSegment);
+            Assert.Equal(segment, (await lab.Cluster.Backups.ListAsync(Token)).Ranges[^1].MissingSegment);
             await Assert.ThrowsAsync<PgClusterException>(() => lab.PlanAsync(inGap));
             await Assert.ThrowsAsync<PgClusterException>(() => lab.PlanAsync("latest"));
         });
@@ -137,7 +137,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     public async Task A_failover_during_or_right_before_a_backup_results_in_one_backup(string failover)
     {
         await lab.BackUpAsync(BackupType.Incremental);
-        var (primary, began) = (await lab.PrimaryAsync(), (await lab.Cluster.GetBackupsAsync(Token)).Backups[^1].StartedAt);
+        var (primary, began) = (await lab.PrimaryAsync(), (await lab.Cluster.Backups.ListAsync(Token)).Backups[^1].StartedAt);
         Task<ClusterBackup> backup;
         if (failover == "before")
         {
@@ -159,7 +159,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         }
 
         var taken = await backup;
-        Assert.Equal(taken.Label, Assert.Single((await lab.Cluster.GetBackupsAsync(Token)).Backups, one => one.StartedAt > began).Label);
+        Assert.Equal(taken.Label, Assert.Single((await lab.Cluster.Backups.ListAsync(Token)).Backups, one => one.StartedAt > began).Label);
         Assert.Equal((await lab.Store.GetLeaderAsync(Token))!.Timeline, taken.Timeline);
         Assert.NotEqual(primary, await lab.PrimaryAsync());
         await lab.WaitUntilLedAndSoundAsync();
@@ -211,7 +211,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
 
         var side = await lab.RestoreAsync("latest", sideServer: true);
         Assert.Equal("4", await lab.AskAsync(side.Server!.Port, "SELECT count(*) FROM unarchived"));
-        await lab.Cluster.CompleteRestoreAsync(Token);
+        await lab.Cluster.Backups.CompleteRestoreAsync(Token);
         await lab.StartAgainAsync("agent-" + lost);
         await lab.WaitUntilLedAndSoundAsync();
         Assert.Equal("", await lab.FailedAsync("BackupWal"));
@@ -235,7 +235,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.StartAgainAsync("agent-" + former);
         await lab.WaitUntilLedAndSoundAsync();
 
-        var writes = await lab.Cluster.FindLostWritesAsync(null, null, Token);
+        var writes = await lab.Cluster.Backups.FindLostWritesAsync(null, null, Token);
 
         Assert.Equal(9000, writes.Count(write => write is { Kind: LostWriteKind.Update, Table: "public.lost" }));
         var second = writes.Single(write => write.Key.GetValueOrDefault("id") == "2");

@@ -28,7 +28,7 @@ public sealed class ExpiryTests
         }
 
         Assert.Equal(CheckStatus.Warning, (await ExpiryAsync(lab)).Status);
-        await lab.Cluster.CompleteRestoreAsync(Token);
+        await lab.Cluster.Backups.CompleteRestoreAsync(Token);
         await lab.BackUpAsync(BackupType.Incremental);
         Assert.Equal(CheckStatus.Passed, (await ExpiryAsync(lab)).Status);
         var all = await lab.LabelsAsync();
@@ -45,7 +45,7 @@ public sealed class ExpiryTests
     {
         await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_full"] = "1" }, nodes: 2);
         var first = await lab.BackUpAsync();
-        var test = await lab.Cluster.TestBackupAsync(null, null, async server =>
+        var test = await lab.Cluster.Backups.TestAsync(null, null, async server =>
         {
             await lab.BackUpAsync();
             Assert.Contains(first.Label, await lab.LabelsAsync());
@@ -68,7 +68,7 @@ public sealed class ExpiryTests
         await lab.BackUpAsync();
         Assert.Contains(kept.Label, await lab.LabelsAsync());
         Assert.Contains("Complete-PgClusterRestore", (await ExpiryAsync(lab)).Remedy, StringComparison.Ordinal);
-        await lab.Cluster.CompleteRestoreAsync(Token);
+        await lab.Cluster.Backups.CompleteRestoreAsync(Token);
         Assert.Equal((await lab.BackUpAsync()).Label, Assert.Single(await lab.LabelsAsync()));
 
         Task UntilExpiredAsync() =>

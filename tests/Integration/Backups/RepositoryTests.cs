@@ -119,7 +119,7 @@ public sealed class RepositoryTests
 
         primary = await lab.PrimaryAsync();
         var written = await File.ReadAllTextAsync(ConfigOf(primary), Token);
-        var own = Assert.Single((await lab.Cluster.GetBackupsAsync(Token)).Backups);
+        var own = Assert.Single((await lab.Cluster.Backups.ListAsync(Token)).Backups);
         Assert.StartsWith(own.Label + "_", (await lab.BackUpAsync(BackupType.Incremental)).Label, StringComparison.Ordinal);
         Assert.Null((await lab.TestAsync()).Error);
         Assert.Equal("", await lab.FailedAsync("Backup"));

@@ -131,7 +131,7 @@ public sealed class ClusterCommandTests(ClusterLab lab) : IDisposable
         Assert.NotNull((await lab.Cluster.GetClusterAsync(Token)).Suspension);
         (await RunAsync("resume")).Expect(0);
 
-        async Task<int[]> PidsAsync() => [.. (await lab.Cluster.GetDaemonsAsync(Token)).Daemons.Select(d => d.Pid).Order()];
+        async Task<int[]> PidsAsync() => [.. (await lab.Cluster.Daemons.ListAsync(Token)).Daemons.Select(d => d.Pid).Order()];
     }
 
     [Fact]

@@ -78,11 +78,11 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         await lab.InsertAsync(second, "after_snapshot", 5000);
         var postmaster = lab.Postmaster(second);
 
-        var options = await EtcdOptionsAsync();
+        var options = await lab.EtcdOptionsAsync();
         await lab.KillAsync(lab.EtcdName);
         await Poll.UntilAsync("the primary has stopped", () => !postmaster.IsRunning);
         await lab.PowerOnAsync(first);
-        await RestoreEtcdAsync(snapshot, options);
+        await EtcdSnapshots.RestoreAsync(snapshot, options);
         await lab.StartAgainAsync(lab.EtcdName);
 
         await lab.EveryNodeHasAsync("after_snapshot", 5000);
@@ -100,7 +100,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         await lab.PowerOffAsync(former);
         var primary = await lab.UntilReplacedAsync(former);
         await lab.InsertAsync(primary, "after_loss", 5000);
-        var (postmaster, options) = (lab.Postmaster(primary), await EtcdOptionsAsync());
+        var (postmaster, options) = (lab.Postmaster(primary), await lab.EtcdOptionsAsync());
 
         await lab.KillAsync(lab.EtcdName);
         await Poll.UntilAsync("the primary has stopped", () => !postmaster.IsRunning);
@@ -147,23 +147,6 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
 
         Assert.Equal(primary, await lab.PrimaryAsync());
         await lab.SqlAsync(primary, "ALTER SYSTEM RESET restore_command", "ALTER SYSTEM RESET recovery_target");
-    }
-
-    private async Task<string[]> EtcdOptionsAsync() =>
-        (await File.ReadAllTextAsync($"/proc/{lab.Process(lab.EtcdName).Pid}/cmdline", Token)).Split('\0');
-
-    /// <summary>Restores a snapshot under the member's own name and addresses, which <paramref name="options"/> has.</summary>
-    private static async Task RestoreEtcdAsync(string snapshot, string[] options)
-    {
-        string[] kept = ["--name", "--data-dir", "--initial-cluster", "--initial-cluster-token", "--initial-advertise-peer-urls"];
-        Directory.Delete(ValueOf("--data-dir"), recursive: true);
-
-        // etcd 3.6 has moved the command to etcdutl.
-        await NodeFaults.EtcdToolAsync(
-            File.Exists("/usr/bin/etcdutl") ? "etcdutl" : "etcdctl",
-            ["snapshot", "restore", snapshot, .. kept.Select(name => $"{name}={ValueOf(name)}")]);
-
-        string ValueOf(string option) => options[Array.IndexOf(options, option) + 1];
     }
 
     /// <summary>

@@ -35,6 +35,8 @@ public class ClusterLab : IAsyncLifetime
     /// <summary>False when commits wait for no standby.</summary>
     protected virtual bool Synchronous => true;
 
+    protected bool IsAsynchronous => Nodes == 1 || Config.Synchronous.Mode == SynchronousMode.Performance;
+
     /// <summary>True when etcd and the agents want a certificate.</summary>
     protected virtual bool Tls => false;
 
@@ -220,7 +222,7 @@ public class ClusterLab : IAsyncLifetime
                     return primary.Length == 1
                         && nodes.Count(n => n is { Role: NodeRole.Standby, State: NodeState.Running } && n.Upstream == primary[0].Name
                             && n.Timeline == primary[0].Timeline) == nodes.Count - 1
-                        && nodes.Any(n => n.SyncState is SyncState.Sync or SyncState.Quorum)
+                        && (IsAsynchronous || nodes.Any(n => n.SyncState is SyncState.Sync or SyncState.Quorum))
                         && poolers.All(p => p.State == PoolerState.Active && p.PointsTo == $"{primary[0].Host}:{primary[0].Port}")
                         && summary.LockHolder is null
                         && summary.Primary == primary[0].Name

@@ -54,8 +54,8 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
     {
         public Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => inner.GetStatusAsync(cancellationToken);
 
-        public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken) =>
-            inner.VouchAsync(leader, term, storeIsFull, cancellationToken);
+        public Task PromiseAsync(PromiseRequest request, CancellationToken cancellationToken) =>
+            inner.PromiseAsync(request, cancellationToken);
 
         public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => inner.VoteAsync(cancellationToken);
 

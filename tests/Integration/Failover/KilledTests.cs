@@ -97,7 +97,7 @@ public sealed class KilledTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var pooler = (await lab.Cluster.GetPoolersAsync(Token)).Single(p => p.Name == "pg02");
-        await lab.Cluster.SuspendPoolerAsync(pooler, "it", null, TimeSpan.FromHours(1), Token);
+        await lab.Cluster.Poolers.SuspendAsync(pooler, "it", null, TimeSpan.FromHours(1), Token);
         Assert.Equal(PoolerState.Paused, (await PoolerAsync("pg02")).State);
 
         var keeper = lab.Config.Nodes.Any(n => n.Agent.ToString() == pooler.Keeper) ? "agent-pg02" : "proxy-pg02";
@@ -114,7 +114,7 @@ public sealed class KilledTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var clock = Stopwatch.StartNew();
-        await lab.Cluster.SuspendPoolerAsync(await PoolerAsync("app"), "it", null, TimeSpan.FromSeconds(2), Token);
+        await lab.Cluster.Poolers.SuspendAsync(await PoolerAsync("app"), "it", null, TimeSpan.FromSeconds(2), Token);
         var write = lab.WriteThroughAsync("app");
 
         await write;
@@ -127,14 +127,14 @@ public sealed class KilledTests(ClusterLab lab)
     public async Task A_second_failover_is_not_resumed_by_the_expiry_of_the_first()
     {
         await lab.WaitUntilSoundAsync();
-        var first = await lab.Cluster.SuspendPoolerAsync(await PoolerAsync("app"), "first", null, TimeSpan.FromSeconds(2), Token);
-        await lab.Cluster.ResumePoolerAsync(await PoolerAsync("app"), first.Id, Token);
-        var second = await lab.Cluster.SuspendPoolerAsync(await PoolerAsync("app"), "second", null, TimeSpan.FromSeconds(30), Token);
+        var first = await lab.Cluster.Poolers.SuspendAsync(await PoolerAsync("app"), "first", null, TimeSpan.FromSeconds(2), Token);
+        await lab.Cluster.Poolers.ResumeAsync(await PoolerAsync("app"), first.Id, Token);
+        var second = await lab.Cluster.Poolers.SuspendAsync(await PoolerAsync("app"), "second", null, TimeSpan.FromSeconds(30), Token);
         var write = lab.WriteThroughAsync("app");
 
         await Assert.ThrowsAsync<TimeoutException>(() => write.WaitAsync(TimeSpan.FromSeconds(4), Token));
         Assert.Equal(second.Id, (await PoolerAsync("app")).Lease!.Id);
-        Assert.True(await lab.Cluster.ResumePoolerAsync(await PoolerAsync("app"), second.Id, Token));
+        Assert.True(await lab.Cluster.Poolers.ResumeAsync(await PoolerAsync("app"), second.Id, Token));
         await write;
     }
 

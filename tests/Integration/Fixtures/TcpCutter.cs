@@ -16,6 +16,8 @@ public sealed class TcpCutter : IAsyncDisposable
     private volatile TaskCompletionSource _flowing = Completed();
     private readonly Lock _gate = new();
     private readonly List<(long At, Socket To, byte[] Bytes)> _held = [];
+    private readonly TaskCompletionSource _triggered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile byte[]? _trigger;
     private volatile bool _refusing;
     private volatile bool _holdingRequests;
     private volatile bool _holdingResponses;
@@ -84,6 +86,14 @@ public sealed class TcpCutter : IAsyncDisposable
     {
         _refusing = false;
         _flowing.TrySetResult();
+    }
+
+    /// <summary>Forwards again, and goes silent before the first request that contains this text.</summary>
+    public Task RestoreUntilRequestAsync(ReadOnlySpan<byte> text)
+    {
+        _trigger = [.. text];
+        Restore();
+        return _triggered.Task;
     }
 
     /// <inheritdoc/>
@@ -156,6 +166,11 @@ public sealed class TcpCutter : IAsyncDisposable
             int count;
             while ((count = await from.ReceiveAsync(buffer, _stop.Token)) > 0)
             {
+                if (isRequest && _trigger is { } text && buffer.AsSpan(0, count).IndexOf(text) >= 0 && _triggered.TrySetResult())
+                {
+                    Silence();
+                }
+
                 if (isRequest && _holdingRequests)
                 {
                     lock (_gate)

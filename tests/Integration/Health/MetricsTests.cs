@@ -54,9 +54,9 @@ public sealed partial class MetricsTests(ClusterLab lab) : IClassFixture<Cluster
         await UntilAsync(address, "pooler_paused", 0);
 
         var row = (await lab.Cluster.GetPoolersAsync(Token)).Single(p => p.Name == pooler.Name);
-        await lab.Cluster.SuspendPoolerAsync(row, "dba", null, Poll.Budget, Token);
+        await lab.Cluster.Poolers.SuspendAsync(row, "dba", null, Poll.Budget, Token);
         await UntilAsync(address, "pooler_paused", 1);
-        await lab.Cluster.ResumePoolerAsync(row, null, Token);
+        await lab.Cluster.Poolers.ResumeAsync(row, null, Token);
     }
 
     [GeneratedRegex("""(?m)^pgcluster_check_status\{.*check="(\w+)"\} (\d)$""")]

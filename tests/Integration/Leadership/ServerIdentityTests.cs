@@ -69,6 +69,17 @@ public sealed class ServerIdentityTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_watchdog_that_is_not_armed_confirms_its_own_server_and_no_other_process()
+    {
+        using var watchdog = await StartWatchdogAsync(Data, GuardLab.Command);
+
+        await watchdog.ConfirmAsync(_postmaster.Pid, Token);
+
+        var refusal = await Assert.ThrowsAsync<PgClusterException>(() => watchdog.ConfirmAsync(Environment.ProcessId, Token));
+        Assert.Contains("does not find postmaster", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_agent_kills_a_server_whose_directory_was_renamed()
     {
         var agent = _lab.Open(_options);
@@ -123,11 +134,17 @@ public sealed class ServerIdentityTests : IAsyncLifetime
         Assert.True(_postmaster.IsRunning);
     }
 
-    private async Task<ProcessGuard> FreezeAsync(string dataDirectory, IReadOnlyList<string> command)
+    private async Task<ProcessGuard> StartWatchdogAsync(string dataDirectory, IReadOnlyList<string> command)
     {
         var watchdog = new ProcessGuard(
             command, dataDirectory, Path.Combine(_lab.Root, "guard.log"), TimeProvider.System, NullLogger<ProcessGuard>.Instance);
         await watchdog.EnsureAsync(Token);
+        return watchdog;
+    }
+
+    private async Task<ProcessGuard> FreezeAsync(string dataDirectory, IReadOnlyList<string> command)
+    {
+        var watchdog = await StartWatchdogAsync(dataDirectory, command);
         watchdog.Arm(Never);
         watchdog.FreezeAfter(Now);
         await Poll.UntilAsync(

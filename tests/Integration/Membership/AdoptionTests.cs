@@ -45,7 +45,7 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
         Assert.Equal("pg02,pg03", await StreamingAsync());
         Assert.Contains("no server was restarted", report.Steps.Single(s => s.Name == "stream").Detail, StringComparison.Ordinal);
         Assert.Equal("pg01", LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value)?.Node);
-        Assert.Equal("me@here", ClusterIdentity.FromJson((await lab.Store.GetAsync(StoreKeys.Cluster, Token))?.Value)?.By);
+        Assert.Equal("me@here", ClusterRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Cluster, Token))?.Value)?.By);
         Assert.Contains(await lab.Cluster.GetHistoryAsync(Token), r => r is { Kind: "initialize", Why: "a test" });
 
         var again = (await lab.Cluster.PrepareAsync(new InitializeRequest(), Token)).Plan;

@@ -55,7 +55,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
             await lab.Cluster.GetHistoryAsync(Token),
             r => r is { Kind: "create", Outcome: OperationOutcome.Succeeded, Why: "a test", Actor: "me@here" });
         var system = await QueryAsync("pg02", "SELECT system_identifier::text FROM pg_control_system()");
-        Assert.Equal(system, ClusterIdentity.FromJson((await lab.Store.GetAsync(StoreKeys.Cluster, Token))?.Value)?.SystemIdentifier);
+        Assert.Equal(system, ClusterRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Cluster, Token))?.Value)?.SystemIdentifier);
         await NobodyGetsInWithoutThePasswordAsync();
         await KeepsTheSecretAsync(report);
 

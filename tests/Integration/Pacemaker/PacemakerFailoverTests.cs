@@ -113,12 +113,12 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
 
         // The second one's pause, held until the first one's expiry is over.
         var pooler = (await cluster.Cluster.GetPoolersAsync(Token)).Single(p => p.Name == "app");
-        var lease = await cluster.Cluster.SuspendPoolerAsync(pooler, "second", null, TimeSpan.FromSeconds(60), Token);
+        var lease = await cluster.Cluster.Poolers.SuspendAsync(pooler, "second", null, TimeSpan.FromSeconds(60), Token);
         var left = expiry - TimeProvider.System.GetElapsedTime(began);
         await Task.Delay(left > TimeSpan.Zero ? left + TimeSpan.FromSeconds(1) : TimeSpan.Zero, Token);
 
         Assert.Equal(lease.Id, (await cluster.Cluster.GetPoolersAsync(Token)).Single(p => p.Name == "app").Lease?.Id);
-        Assert.True(await cluster.Cluster.ResumePoolerAsync(pooler, lease.Id, Token));
+        Assert.True(await cluster.Cluster.Poolers.ResumeAsync(pooler, lease.Id, Token));
         await cluster.WaitUntilSoundAsync();
     }
 

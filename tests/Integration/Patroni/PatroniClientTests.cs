@@ -156,9 +156,9 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
         await RefusedAsync("restart", lab.Cluster.PrepareAsync(new RestartRequest(), Token));
         await RefusedAsync("reinit", lab.Cluster.PrepareAsync(new RepairRequest { Node = "pg02" }, Token));
         await RefusedAsync("pause", lab.Cluster.SuspendAsync(TimeSpan.FromMinutes(1), "test", "it", force: false, Token));
-        await RefusedAsync("edit-config", lab.Cluster.GetSettingsAsync(Token));
+        await RefusedAsync("edit-config", lab.Cluster.Settings.ListAsync(Token));
         await RefusedAsync("reload", lab.Cluster.PrepareAsync(new SetNodeRequest { Name = "pg02", Weight = 1 }, Token));
-        await RefusedAsync("flush", lab.Cluster.GetScheduleAsync(Token));
+        await RefusedAsync("flush", lab.Cluster.Schedule.ListAsync(Token));
 
         static async Task RefusedAsync(string command, Task request)
         {

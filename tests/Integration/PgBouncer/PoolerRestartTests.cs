@@ -28,11 +28,11 @@ public sealed class PoolerRestartTests(ClusterLab lab)
 
         foreach (var pooler in await lab.Cluster.GetPoolersAsync(Token))
         {
-            var plan = await lab.Cluster.PlanPoolerRestartAsync(pooler, mayDrop: false, Token);
+            var plan = await lab.Cluster.Poolers.PlanRestartAsync(pooler, mayDrop: false, Token);
             Assert.Equal((lab.Config.Name, pooler.Name, 0, ""), (plan.Cluster, plan.Pooler, plan.NewPid, plan.NewVersion));
             Assert.Equal(await PidOfAsync(pooler.Name), plan.OldPid);
 
-            var done = await lab.Cluster.RestartPoolerAsync(pooler, mayDrop: false, Token);
+            var done = await lab.Cluster.Poolers.RestartAsync(pooler, mayDrop: false, Token);
 
             Assert.Equal(plan.OldPid, done.OldPid);
             Assert.NotEqual(done.OldPid, done.NewPid);
@@ -61,14 +61,14 @@ public sealed class PoolerRestartTests(ClusterLab lab)
         await lab.WaitUntilSoundAsync();
         var pooler = await PoolerAsync("app");
         var old = await PidOfAsync("app");
-        await lab.Cluster.SuspendPoolerAsync(pooler, "me@here", null, TimeSpan.FromMinutes(2), Token);
+        await lab.Cluster.Poolers.SuspendAsync(pooler, "me@here", null, TimeSpan.FromMinutes(2), Token);
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.RestartPoolerAsync(pooler, mayDrop: false, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.Poolers.RestartAsync(pooler, mayDrop: false, Token));
 
         Assert.Equal(Reason.LockHeld, error.Reason);
         Assert.Contains("me@here", error.Message, StringComparison.Ordinal);
         Assert.Equal(old, await PidOfAsync("app"));
-        await lab.Cluster.ResumePoolerAsync(pooler, null, Token);
+        await lab.Cluster.Poolers.ResumeAsync(pooler, null, Token);
     }
 
     [Fact]
@@ -76,7 +76,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
     {
         PgBouncerServer.NeedsTakeover();
         await lab.WaitUntilSoundAsync();
-        var done = await lab.Cluster.RestartPoolerAsync(await PoolerAsync("app"), mayDrop: false, Token);
+        var done = await lab.Cluster.Poolers.RestartAsync(await PoolerAsync("app"), mayDrop: false, Token);
 
         await lab.KillAsync("proxy-app");
         await using (var client = new NpgsqlConnection(lab.ConnectionString("app")))
@@ -89,7 +89,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
         Assert.Equal(done.NewPid, await PidOfAsync("app"));
         await lab.StartAgainAsync("proxy-app");
         await lab.WaitUntilSoundAsync();
-        Assert.Equal(done.NewPid, (await lab.Cluster.RestartPoolerAsync(await PoolerAsync("app"), mayDrop: false, Token)).OldPid);
+        Assert.Equal(done.NewPid, (await lab.Cluster.Poolers.RestartAsync(await PoolerAsync("app"), mayDrop: false, Token)).OldPid);
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
         var old = await PidOfAsync("app");
 
         var error = await Assert.ThrowsAsync<PgClusterException>(
-            async () => await lab.Cluster.RestartPoolerAsync(await PoolerAsync("app"), mayDrop: false, Token));
+            async () => await lab.Cluster.Poolers.RestartAsync(await PoolerAsync("app"), mayDrop: false, Token));
 
         await File.WriteAllTextAsync(file, config, Token);
         Assert.Equal(Reason.RolledBack, error.Reason);

@@ -1,6 +1,7 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
+using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Restores;
@@ -50,9 +51,34 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.UntilAllAsync("SELECT name FROM state", isRestored ? "restored" : "old");
         await lab.WaitUntilLedAndSoundAsync();
         await lab.UntilNoRequestAsync();
-        await lab.Cluster.CompleteRestoreAsync(Token);
+        await lab.Cluster.Backups.CompleteRestoreAsync(Token);
         await Poll.UntilAsync("no restored copy is left", () => !Directory.Exists(data + ".pgcluster-restore"));
         await lab.UntilAllAsync("SELECT name FROM state", isRestored ? "restored" : "old");
+    }
+
+    [Fact]
+    public async Task No_test_restore_starts_between_the_commit_of_a_restore_and_its_installation()
+    {
+        await lab.WriteAsync("DROP TABLE IF EXISTS state; CREATE TABLE state AS SELECT 'restored' AS name");
+        await lab.BackUpAsync(BackupType.Incremental);
+        var target = await lab.NowAsync();
+        await lab.WriteAsync("UPDATE state SET name = 'old'");
+        var (primary, earlier) = (await lab.PrimaryAsync(), await lab.Store.GetAsync(StoreKeys.Restore, Token));
+        await lab.RestoreAsync(target, sideServer: true);
+
+        // The shutdown of the old server then takes long enough for the request.
+        using var stalled = NodeFaults.Freeze(lab.ServerProcess(primary, "walsender")!.Value);
+        var restore = lab.RestoreAsync(target);
+        await Poll.UntilAsync("the restore is committed", async () => await lab.Store.GetAsync(StoreKeys.Restore, Token) != earlier);
+        var refusal = await Assert.ThrowsAsync<PgClusterException>(
+            () => lab.Peers.Backups(primary).StartRecoveryAsync(new("test", RecoveryPurposes.Test), Token));
+
+        Assert.Equal(Reason.LockHeld, refusal.Reason);
+        await restore;
+        await lab.UntilAllAsync("SELECT name FROM state", "restored");
+        Assert.InRange((await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Cluster!.Incarnation ?? 0, 2, int.MaxValue);
+        await lab.UntilNoRequestAsync();
+        await lab.Cluster.Backups.CompleteRestoreAsync(Token);
     }
 
     private async Task KillAsync(string victim, string primary, string data, System.Diagnostics.Process client)

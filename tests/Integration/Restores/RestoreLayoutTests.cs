@@ -38,7 +38,7 @@ public sealed class RestoreLayoutTests(BackupLab lab) : IClassFixture<BackupLab>
         Assert.Equal(space, await lab.WriteAsync("SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'space'"));
         Assert.Equal(wal, new DirectoryInfo(Path.Combine(data, "pg_wal")).LinkTarget);
         await lab.UntilNoRequestAsync();
-        Assert.Equal(3, (await lab.Cluster.CompleteRestoreAsync(Token)).Removed.Count);
+        Assert.Equal(3, (await lab.Cluster.Backups.CompleteRestoreAsync(Token)).Removed.Count);
         Assert.Equal("300", await lab.WriteAsync("SELECT count(*) FROM spaced"));
     }
 }

@@ -32,7 +32,7 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         Assert.Equal("", await lab.FailedAsync(""));
 
         var kept = Assert.Single(Directory.GetDirectories(Path.Combine(lab.Info.Path, restore.Details.Node), "data.before-restore-*"));
-        Assert.Equal([$"{restore.Details.Node}: {kept}"], (await lab.Cluster.CompleteRestoreAsync(Token)).Removed);
+        Assert.Equal([$"{restore.Details.Node}: {kept}"], (await lab.Cluster.Backups.CompleteRestoreAsync(Token)).Removed);
         Assert.False(Directory.Exists(kept));
     }
 
@@ -63,8 +63,8 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.ArchiveSegmentAsync();
         Assert.Null((await lab.TestAsync()).Error);
         Assert.Equal("", await lab.FailedAsync("Backup"));
-        Assert.Contains((await lab.Cluster.GetBackupsAsync(Token)).Ranges, range => !range.IsCurrent);
-        await lab.Cluster.CompleteRestoreAsync(Token);
+        Assert.Contains((await lab.Cluster.Backups.ListAsync(Token)).Ranges, range => !range.IsCurrent);
+        await lab.Cluster.Backups.CompleteRestoreAsync(Token);
     }
 
     [Fact]
@@ -91,7 +91,7 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
             var side = await lab.Cluster.PrepareAsync(target, null, Token);
             await BackupLab.SucceedAsync(side);
             Assert.Equal(rows, await lab.AskAsync(side.Server!.Port, "SELECT count(*) FROM marks"));
-            await lab.Cluster.CompleteRestoreAsync(Token);
+            await lab.Cluster.Backups.CompleteRestoreAsync(Token);
         }
     }
 
@@ -156,6 +156,6 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.UntilAllAsync("SELECT count(*) FROM absent", "1");
         await lab.WaitUntilSoundAsync();
         await lab.UntilNoRequestAsync();
-        await lab.Cluster.CompleteRestoreAsync(Token);
+        await lab.Cluster.Backups.CompleteRestoreAsync(Token);
     }
 }

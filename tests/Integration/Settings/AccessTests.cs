@@ -31,7 +31,7 @@ public sealed class AccessTests(SettingsLab lab)
             Assert.Equal(PostgresErrorCodes.InvalidAuthorizationSpecification, error.SqlState);
         }
 
-        Assert.Equal(1, (await lab.Cluster.GetAccessAsync(ClusterLab.Token)).Single(rule => rule.Rule == Rejection).Position);
+        Assert.Equal(1, (await lab.Cluster.Settings.GetAccessAsync(ClusterLab.Token)).Single(rule => rule.Rule == Rejection).Position);
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class AccessTests(SettingsLab lab)
     public async Task No_rule_locks_the_nodes_or_the_poolers_out()
     {
         await lab.WaitUntilSoundAsync();
-        var rules = (await lab.Cluster.GetAccessAsync(ClusterLab.Token)).Select(rule => rule.Rule).ToArray();
+        var rules = (await lab.Cluster.Settings.GetAccessAsync(ClusterLab.Token)).Select(rule => rule.Rule).ToArray();
         await using var writers = await lab.StartWritersAsync(4);
 
         await lab.ApplyAsync(new() { Rules = ["host all all all reject", "host replication all all reject"] });
@@ -81,7 +81,7 @@ public sealed class AccessTests(SettingsLab lab)
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.ClientErrors));
         await lab.WaitUntilSoundAsync();
         await lab.ApplyAsync(new() { Rules = rules });
-        Assert.Equal(rules, (await lab.Cluster.GetAccessAsync(ClusterLab.Token)).Select(rule => rule.Rule));
+        Assert.Equal(rules, (await lab.Cluster.Settings.GetAccessAsync(ClusterLab.Token)).Select(rule => rule.Rule));
     }
 
     [Fact]
@@ -95,7 +95,7 @@ public sealed class AccessTests(SettingsLab lab)
         Assert.Contains("pg02: ", await lab.RefusalAsync(Set(("work_mem", "7MB"))), StringComparison.Ordinal);
         await lab.ApplyAsync(new() { RemoveRules = ["host app app 10.1.0.0/16 md5"] });
 
-        Assert.Empty(await lab.Cluster.CompareSettingsAsync(null, ClusterLab.Token));
+        Assert.Empty(await lab.Cluster.Settings.CompareAsync(null, ClusterLab.Token));
         var copy = await File.ReadAllTextAsync(lab.FileOf("pg02", "pg_hba.conf.before-pgcluster"), ClusterLab.Token);
         Assert.Contains("hots", copy, StringComparison.Ordinal);
     }

@@ -26,9 +26,9 @@ public sealed class SettingsTests(SettingsLab lab)
             [("max_connections", "260", SettingAction.Restart), ("statement_timeout", "1h", SettingAction.Reload),
                 ("work_mem", "48MB", SettingAction.Reload)],
             change.Details.Where(c => c.Node == primary && c.Order == 3).Select(c => (c.Name, c.NewValue, c.Action)));
-        var row = Assert.Single((await lab.Cluster.GetSettingsAsync(Token)).Settings, setting => setting.Name == "statement_timeout");
+        var row = Assert.Single((await lab.Cluster.Settings.ListAsync(Token)).Settings, setting => setting.Name == "statement_timeout");
         Assert.Equal(("1h", SettingSource.Cluster, 3, false), (row.Value, row.Source, row.Nodes.Count, row.Differs));
-        Assert.Empty(await lab.Cluster.CompareSettingsAsync(await lab.Cluster.ExportSettingsAsync(null, Token), Token));
+        Assert.Empty(await lab.Cluster.Settings.CompareAsync(await lab.Cluster.Settings.ExportAsync(null, Token), Token));
         Assert.DoesNotContain("pgcluster.conf", await File.ReadAllTextAsync(lab.FileOf(primary, "postgresql.conf.before-pgcluster"), Token),
             StringComparison.Ordinal);
     }
@@ -52,7 +52,7 @@ public sealed class SettingsTests(SettingsLab lab)
         Assert.Equal((0L, 0L, 0L), (gap.LostCommits, gap.DoubledCommits, gap.ClientErrors));
         Assert.Equal((primary, primary), (Restarts(up.Plan)[^1], Restarts(down.Plan)[0]));
         Assert.Equal(["48MB", "2000"], [.. await lab.ShowAsync("shared_buffers"), .. await lab.ShowAsync("pg_stat_statements.max")]);
-        Assert.Empty(await lab.Cluster.CompareSettingsAsync(null, Token));
+        Assert.Empty(await lab.Cluster.Settings.CompareAsync(null, Token));
         Assert.True((await lab.PlanAsync(Set(("shared_buffers", "48 MB")))).Plan.HasNothingToDo);
     }
 
@@ -120,7 +120,7 @@ public sealed class SettingsTests(SettingsLab lab)
         Assert.Contains("14MB", await File.ReadAllTextAsync(file + ".before-pgcluster", Token), StringComparison.Ordinal);
 
         async Task<(string, string, string, string)[]> DriftAsync() =>
-            [.. (await lab.Cluster.CompareSettingsAsync(null, Token)).Select(d => (d.Name, d.Node, d.Expected, d.Actual))];
+            [.. (await lab.Cluster.Settings.CompareAsync(null, Token)).Select(d => (d.Name, d.Node, d.Expected, d.Actual))];
     }
 
     [Fact]
@@ -130,13 +130,13 @@ public sealed class SettingsTests(SettingsLab lab)
         const string Command = "PGPASSWORD=hunter2 true 'it''s' \\ # %p";
         await lab.WaitUntilSoundAsync();
         await lab.ApplyAsync(Set(("archive_cleanup_command", Command)));
-        var exported = await lab.Cluster.ExportSettingsAsync(null, Token);
+        var exported = await lab.Cluster.Settings.ExportAsync(null, Token);
         await lab.ApplyAsync(new() { FileText = "work_mem = 5MB\n" + exported.Replace("\nwork_mem", "\n#", StringComparison.Ordinal) });
 
         Assert.Equal([Command], await lab.ShowAsync("archive_cleanup_command"));
         string[] texts =
         [
-            exported, await lab.Cluster.ExportSettingsAsync(await lab.RevisionAsync(), Token),
+            exported, await lab.Cluster.Settings.ExportAsync(await lab.RevisionAsync(), Token),
             .. (await lab.Store.ListAsync("/", Token)).Entries.Where(entry => entry.Key != StoreKeys.Settings).Select(entry => entry.Value),
             .. lab.Info.Processes.Where(p => p.Name.StartsWith("agent", StringComparison.Ordinal)).Select(p => File.ReadAllText(p.LogFile)),
         ];
@@ -159,7 +159,7 @@ public sealed class SettingsTests(SettingsLab lab)
             "the agent notices", async () => (await lab.Peers.Node("pg01").GetStatusAsync(Token)).Settings!.Error is not null);
         await lab.ApplyAsync(Set(("geqo_effort", "6")));
         Assert.Equal(["14", "6"], [.. await lab.ShowAsync("geqo_threshold"), .. await lab.ShowAsync("geqo_effort")]);
-        Assert.Empty(await lab.Cluster.CompareSettingsAsync(null, Token));
+        Assert.Empty(await lab.Cluster.Settings.CompareAsync(null, Token));
     }
 
     private async Task AssertRefusedAsync(SettingsRequest request, string cause)

@@ -24,10 +24,6 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Known_faults_still_occur() => Assert.Contains(", 0 not reproduced", await Simulator.RunAsync("known"));
-
-    [Fact]
-    [Trait("Run", "all")]
     public async Task A_seed_replays_exactly()
     {
         var trace = await Simulator.RunAsync("trace", "7");
@@ -39,7 +35,6 @@ public sealed class SeedTests
     [Trait("Run", "soak")]
     public Task New_seeds_pass() => RunSeedsAsync(Random.Shared.NextInt64(1L << 20, 1L << 50), 20000);
 
-    /// <summary>The test's output lists the seeds that show a known fault.</summary>
     private static async Task RunSeedsAsync(long first, int count)
     {
         var output = await Simulator.RunAsync("run", $"{first}", $"{count}");

@@ -12,6 +12,7 @@ internal static class FaultSteps
         Outage("loss of the primary", LosePrimaryAsync),
         Outage("hang of the primary", s => UntilReplacedAsync(s, s.Lab.Hang(s.Primary))),
         Outage("hang of the primary's agent", s => UntilReplacedAsync(s, NodeFaults.Freeze(s.Lab.Process("agent-" + s.Primary)))),
+        Outage("primary that cannot start sessions", BreakSessionsAsync),
         Outage("loss of all nodes", s => LoseAsync(s.Lab, s.Lab.Names)),
         new("crash of the standby", s => s.Lab.EndPostmasterAsync(s.Standby, UnixSignal.Kill)),
         new("loss of the standby", s => LoseAsync(s.Lab, s.Standby)),
@@ -36,6 +37,17 @@ internal static class FaultSteps
             await s.Lab.UntilReportedAsync(s.Primary);
             await s.Lab.UntilReplacedAsync(s.Primary);
         }
+    }
+
+    private static async Task BreakSessionsAsync(Scene s)
+    {
+        const string Line = "session_preload_libraries = missing";
+        var file = Path.Combine(s.Lab.DataOf(s.Primary), "postgresql.auto.conf");
+        await File.AppendAllLinesAsync(file, [Line], ClusterLab.Token);
+        s.Lab.Postmaster(s.Primary).Signal(UnixSignal.Hangup);
+        await s.Lab.UntilReportedAsync(s.Primary);
+        await File.WriteAllLinesAsync(file, [.. File.ReadLines(file).Where(line => line != Line)], ClusterLab.Token);
+        await s.Lab.UntilReplacedAsync(s.Primary);
     }
 
     private static async Task LoseAsync(TogetherLab lab, params string[] nodes)

@@ -28,6 +28,7 @@ internal static class OperationSteps
         new("access rule", s => ChangeAsync(s, new() { AddRules = [$"host all all 127.9.{s.Number / 256}.{s.Number % 256}/32 reject"] })),
         new("option of the node", SetWeightAsync),
         new("reload of the node's agent", s => ReloadAsync(s.Lab, "agent-" + s.Node)),
+        new("other policy in the node's file", DivergeAsync),
         new("reload of the node's proxy", s => ReloadAsync(s.Lab, "proxy-" + s.Node)),
         new("reinitialization of the standby", ReinitializeAsync),
         new("full backup", s => s.Lab.BackUpAsync()) { ExcludesBackup = true },
@@ -37,10 +38,11 @@ internal static class OperationSteps
 
     private static CancellationToken Token => ClusterLab.Token;
 
-    public static async Task ReloadAsync(ClusterLab lab, string daemon)
+    public static async Task ReloadAsync(
+        ClusterLab lab, string daemon, Dictionary<string, string?>? environment = null, string? program = null)
     {
         var old = lab.Process(daemon);
-        await lab.StartAgainAsync(daemon);
+        await lab.StartAgainAsync(daemon, environment, program: program);
         await Poll.UntilAsync($"the old {daemon} has exited", () => !old.IsRunning, BackupLab.Patience);
     }
 
@@ -65,6 +67,13 @@ internal static class OperationSteps
         await s.Lab.WaitUntilLedAsync();
     }
 
+    private static async Task DivergeAsync(Scene s)
+    {
+        await ReloadAsync(s.Lab, "agent-" + s.Node, new() { ["PGCLUSTER_FAILOVER_MAX_DATA_LOSS"] = "7MiB" });
+        await s.Lab.UntilReportedAsync($"{s.Node} has failover.max_data_loss");
+        await ReloadAsync(s.Lab, "agent-" + s.Node);
+    }
+
     private static async Task TestRestoreAsync(Scene s)
     {
         var result = await s.Lab.TestAsync();
@@ -73,8 +82,8 @@ internal static class OperationSteps
 
     private static async Task ScheduleFailoverAsync(Scene s)
     {
-        var (due, _) = await s.Lab.Cluster.PlanScheduleAsync(FailoverOf(s), TimeProvider.System.GetUtcNow().AddSeconds(3), Token);
-        await s.Lab.Cluster.ScheduleAsync(due, Token);
+        var (due, _) = await s.Lab.Cluster.Schedule.PlanAsync(FailoverOf(s), TimeProvider.System.GetUtcNow().AddSeconds(3), Token);
+        await s.Lab.Cluster.Schedule.AddAsync(due, Token);
         OperationReport? report = null;
         await Poll.UntilAsync("the failover is in the history", async () =>
             (report = (await s.Lab.Cluster.GetHistoryAsync(Token)).FirstOrDefault(r => r.Id == due.Id)) is not null);
@@ -109,7 +118,7 @@ internal static class OperationSteps
         await s.Lab.UntilNoRequestAsync();
         if (s.Number % 2 == 0)
         {
-            await s.Lab.Cluster.CompleteRestoreAsync(Token);
+            await s.Lab.Cluster.Backups.CompleteRestoreAsync(Token);
         }
     }
 }

@@ -20,9 +20,9 @@ public sealed class ScheduleTests(TopologyLab lab)
         var nodes = await lab.ResetAsync();
         await using var writers = await lab.StartWritersAsync(4);
 
-        var due = await AddAsync(lab.Cluster.PlanScheduleAsync(new FailoverRequest { Target = nodes[1], Why = "test" }, Soon, Token));
+        var due = await AddAsync(lab.Cluster.Schedule.PlanAsync(new FailoverRequest { Target = nodes[1], Why = "test" }, Soon, Token));
 
-        Assert.Equal($"failover from {nodes[0]} to {nodes[1]}", Assert.Single(await lab.Cluster.GetScheduleAsync(Token)).Description);
+        Assert.Equal($"failover from {nodes[0]} to {nodes[1]}", Assert.Single(await lab.Cluster.Schedule.ListAsync(Token)).Description);
         var report = await ReportOfAsync(due);
         Assert.Equal((OperationOutcome.Succeeded, nodes[1]), (report.Outcome, report.NewPrimary));
         Assert.True(report.StartedAt >= due.At);
@@ -35,25 +35,25 @@ public sealed class ScheduleTests(TopologyLab lab)
     {
         var nodes = await lab.ResetAsync();
         var (kept, restarted) = (lab.Postmaster(nodes[1]), lab.Postmaster(nodes[2]));
-        var cancelled = await AddAsync(lab.Cluster.PlanScheduleAsync(new RestartRequest { Nodes = [nodes[1]] }, Soon, Token));
-        await lab.Cluster.CancelScheduledAsync(cancelled.Id, Token);
+        var cancelled = await AddAsync(lab.Cluster.Schedule.PlanAsync(new RestartRequest { Nodes = [nodes[1]] }, Soon, Token));
+        await lab.Cluster.Schedule.CancelAsync(cancelled.Id, Token);
 
-        var due = await AddAsync(lab.Cluster.PlanScheduleAsync(new RestartRequest { Nodes = [nodes[2]] }, Soon, Token));
+        var due = await AddAsync(lab.Cluster.Schedule.PlanAsync(new RestartRequest { Nodes = [nodes[2]] }, Soon, Token));
 
         Assert.Equal(OperationOutcome.Succeeded, (await ReportOfAsync(due)).Outcome);
         Assert.Equal(kept, lab.Postmaster(nodes[1]));
         Assert.NotEqual(restarted, lab.Postmaster(nodes[2]));
-        await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.CancelScheduledAsync(due.Id, Token));
+        await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.Schedule.CancelAsync(due.Id, Token));
     }
 
     [Fact]
     public async Task A_scheduled_failover_is_skipped_when_the_primary_has_changed_meanwhile()
     {
         var nodes = await lab.ResetAsync();
-        var due = await AddAsync(lab.Cluster.PlanScheduleAsync(new FailoverRequest(), Soon.AddHours(1), Token));
+        var due = await AddAsync(lab.Cluster.Schedule.PlanAsync(new FailoverRequest(), Soon.AddHours(1), Token));
         await lab.FailOverWhenReadyAsync(nodes[1]);
 
-        await lab.Cluster.ScheduleAsync(due with { At = Soon }, Token);
+        await lab.Cluster.Schedule.AddAsync(due with { At = Soon }, Token);
 
         var report = await ReportOfAsync(due);
         Assert.Equal((OperationOutcome.RolledBack, nodes[1]), (report.Outcome, await lab.PrimaryAsync()));
@@ -71,7 +71,7 @@ public sealed class ScheduleTests(TopologyLab lab)
         await RunAsync("schedule", "cancel", id, "--dry-run");
         Assert.StartsWith($"{id}  2099-03-01 01:00:00Z  restart of all nodes, if", await RunAsync("schedule"), StringComparison.Ordinal);
         await RunAsync("schedule", "cancel", id);
-        Assert.Empty(await lab.Cluster.GetScheduleAsync(Token));
+        Assert.Empty(await lab.Cluster.Schedule.ListAsync(Token));
 
         async Task<string> RunAsync(params string[] arguments)
         {
@@ -86,7 +86,7 @@ public sealed class ScheduleTests(TopologyLab lab)
     [Fact]
     public async Task A_time_in_the_past_is_refused() => Assert.Contains(
         "is in the past",
-        (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PlanScheduleAsync(new RestartRequest(), Soon.AddHours(-1), Token)))
+        (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.Schedule.PlanAsync(new RestartRequest(), Soon.AddHours(-1), Token)))
             .Message,
         StringComparison.Ordinal);
 
@@ -96,7 +96,7 @@ public sealed class ScheduleTests(TopologyLab lab)
         var nodes = await lab.ResetAsync();
         using var delayingChecks = lab.Hang(nodes[2]);
 
-        var (planned, _) = await lab.Cluster.PlanScheduleAsync(
+        var (planned, _) = await lab.Cluster.Schedule.PlanAsync(
             new RestartRequest { Nodes = [nodes[1]] }, TimeProvider.System.GetUtcNow().AddSeconds(1), Token);
 
         Assert.True(planned.At < TimeProvider.System.GetUtcNow(), "the checks did not wait for the hung server");
@@ -105,13 +105,13 @@ public sealed class ScheduleTests(TopologyLab lab)
     private async Task<ScheduledOperation> AddAsync(Task<(ScheduledOperation Operation, IReadOnlyList<PreflightCheck> Obstacles)> planning)
     {
         var (operation, _) = await planning;
-        await lab.Cluster.ScheduleAsync(operation, Token);
+        await lab.Cluster.Schedule.AddAsync(operation, Token);
         return operation;
     }
 
     private async Task<OperationReport> ReportOfAsync(ScheduledOperation due)
     {
-        await Poll.UntilAsync("the schedule is empty", async () => await lab.Cluster.GetScheduleAsync(Token) is [], SlotQueries.Patience);
+        await Poll.UntilAsync("the schedule is empty", async () => await lab.Cluster.Schedule.ListAsync(Token) is [], SlotQueries.Patience);
         return Assert.Single(await lab.Cluster.GetHistoryAsync(Token), report => report.Id == due.Id);
     }
 }

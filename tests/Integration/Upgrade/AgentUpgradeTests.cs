@@ -284,7 +284,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         await Poll.UntilAsync(
             $"pid {process.Pid} is at work as the agent of {node}, or has ended",
             async () => !process.IsRunning
-                || (answers = (await lab.Cluster.GetDaemonsAsync(Token))
+                || (answers = (await lab.Cluster.Daemons.ListAsync(Token))
                     .Daemons.Any(d => d.Pid == process.Pid && d.State == DaemonState.Running)));
         return answers;
     }

@@ -20,7 +20,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
     public async Task Every_daemon_is_listed_once_with_what_it_is()
     {
         await lab.WaitUntilSoundAsync();
-        var (daemons, silent) = await lab.Cluster.GetDaemonsAsync(Token);
+        var (daemons, silent) = await lab.Cluster.Daemons.ListAsync(Token);
 
         Assert.Empty(silent);
         Assert.Equal(
@@ -79,7 +79,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         var leader = await LeaderAsync();
         for (var i = 0; i < 2; i++)
         {
-            var rehearsal = await lab.Cluster.RehearseDaemonAsync(agent, Token);
+            var rehearsal = await lab.Cluster.Daemons.RehearseAsync(agent, Token);
             Assert.True(rehearsal.Succeeded, rehearsal.Detail);
             Assert.Equal((agent.Version, agent.Version), (rehearsal.Version, rehearsal.NewVersion));
             Assert.Contains(agent.Listeners[0], rehearsal.Detail, StringComparison.Ordinal);
@@ -101,7 +101,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         try
         {
             await File.WriteAllTextAsync(lab.Info.ConfigFile, "[nonsense", Token);
-            var rehearsal = await lab.Cluster.RehearseDaemonAsync(agent, Token);
+            var rehearsal = await lab.Cluster.Daemons.RehearseAsync(agent, Token);
             Assert.False(rehearsal.Succeeded);
             Assert.Contains("exited with code", rehearsal.Detail, StringComparison.Ordinal);
 
@@ -118,11 +118,11 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         }
 
         Assert.True((await RunningAsync())[agent.Name].IsSameProcessAs(agent));
-        Assert.Contains((await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed
+        Assert.Contains((await lab.Cluster.Daemons.ListAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed
             && d.StartedBy == agent.Pid && d.Error!.Contains("exited with code", StringComparison.Ordinal));
         await UpgradeAsync(agent.Name);
         Assert.DoesNotContain(
-            (await lab.Cluster.GetDaemonsAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed);
+            (await lab.Cluster.Daemons.ListAsync(Token)).Daemons, d => d.Name == agent.Name && d.State == DaemonState.Failed);
         await lab.WaitUntilSoundAsync();
     }
 
@@ -137,7 +137,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
         Assert.Equal(
             Reason.PlanStale,
-            (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.StopDaemonAsync(old, null, Poll.Budget, Token))).Reason);
+            (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.Daemons.StopAsync(old, null, Poll.Budget, Token))).Reason);
         var unknown = (await lab.Cluster.PrepareAsync(new DaemonUpgradeRequest { Names = ["supervise-pg77"] }, Token)).Plan;
         Assert.Contains(unknown.Checks, c =>
             c is { Name: "DaemonKnown", Status: CheckStatus.Failed } && c.Evidence.Contains("supervise-pg77", StringComparison.Ordinal));
@@ -155,9 +155,9 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
             var agent = (await RunningAsync())[$"supervise-{node}"];
             try
             {
-                await lab.Cluster.StopDaemonAsync(agent, drain, Poll.Budget, Token);
+                await lab.Cluster.Daemons.StopAsync(agent, drain, Poll.Budget, Token);
                 Assert.Null(ProcessIdentity.Find(agent.Pid));
-                var (daemons, silent) = await lab.Cluster.GetDaemonsAsync(Token);
+                var (daemons, silent) = await lab.Cluster.Daemons.ListAsync(Token);
                 Assert.DoesNotContain(daemons, d => d.Name == agent.Name);
                 Assert.Contains($"the agent of {node}", Assert.Single(silent).Message, StringComparison.Ordinal);
             }
@@ -269,7 +269,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
     }
 
     private async Task<Dictionary<string, ClusterDaemon>> RunningAsync() =>
-        (await lab.Cluster.GetDaemonsAsync(Token)).Daemons.Where(d => d.State == DaemonState.Running).ToDictionary(d => d.Name);
+        (await lab.Cluster.Daemons.ListAsync(Token)).Daemons.Where(d => d.State == DaemonState.Running).ToDictionary(d => d.Name);
 
     private async Task<LeaderRecord?> LeaderAsync() => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value);
 }

@@ -1,7 +1,10 @@
 using PgCluster.Adapters.Guard;
 using PgCluster.Playground;
+using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Settings;
+using PgCluster.Tests.Integration.Together;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
@@ -41,6 +44,59 @@ public sealed class Release020Tests(Release020 released) : IClassFixture<Release
         }
 
         await lab.WaitUntilLedAndSoundAsync();
+    }
+
+    [Fact]
+    public async Task A_cluster_with_backups_and_managed_settings_fails_over_between_the_versions_and_restores_its_old_backup()
+    {
+        await using var lab = new LabWithBackups(released.Program);
+        await lab.InitializeAsync();
+        var (current, _) = await AgentProgram.PrepareAsync(
+            TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "current"), TimeProvider.System, ClusterLab.Token);
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(SettingsLab.Set(("work_mem", "9MB")), ClusterLab.Token));
+        await lab.WriteAsync("CREATE TABLE state AS SELECT 'before' AS name");
+        await lab.BackUpAsync();
+        var target = await lab.NowAsync();
+        await lab.WriteAsync("UPDATE state SET name = 'after'");
+
+        // With two nodes, each failover goes to the other version.
+        await UpgradeAsync("pg02");
+        await FailOverAsync();
+        await FailOverAsync();
+        await UpgradeAsync("pg01");
+
+        await Poll.UntilAsync("no check fails", async () => await lab.FailedAsync("") == "");
+        await lab.RestoreAsync(target);
+        await lab.UntilAllAsync("SELECT name || ' ' || current_setting('work_mem') FROM state", "before 9MB");
+
+        async Task UpgradeAsync(string node)
+        {
+            await using var meter = await lab.StartWritersAsync(2);
+            await OperationSteps.ReloadAsync(lab, "agent-" + node, program: current);
+            await lab.WaitUntilLedAndSoundAsync();
+            Assert.Empty((await meter.StopAsync(ClusterLab.Token)).Errors);
+        }
+
+        async Task FailOverAsync()
+        {
+            await lab.UntilAllSynchronousAsync();
+            var primary = await lab.PrimaryAsync();
+            await using var meter = await lab.StartWritersAsync(2);
+            await lab.EndPostmasterAsync(primary, UnixSignal.Kill);
+            await lab.UntilReplacedAsync(primary);
+            await lab.WaitUntilLedAndSoundAsync();
+            Assert.Equal(0, (await meter.StopAsync(ClusterLab.Token)).LostCommits);
+        }
+    }
+
+    private sealed class LabWithBackups(string program) : BackupLab
+    {
+        protected override int Nodes => 2;
+
+        protected override Dictionary<string, string> Settings =>
+            new(base.Settings) { ["agent.handoff_directory"] = Path.Combine(Home, "run") };
+
+        protected override Task<string> FindAgentAsync() => Task.FromResult(program);
     }
 
     private sealed class Lab(string program) : UpgradeLab

@@ -29,7 +29,8 @@ internal sealed class Agent
         (Process, Config) = (node.Host.Spawn("agent"), node.Config);
         var time = Process.Clock;
         var store = new SimulatedStore(Process, cluster.Etcd, Config.Etcd.Timeout);
-        cluster.Etcd.Restored += () => HasSeenForgottenRevision = store.HighestRevision > cluster.Etcd.Revision - cluster.Etcd.RevisionBump;
+        cluster.Etcd.Restored += () => HasSeenForgottenRevision = store.HighestRevision > cluster.Etcd.Revision
+            || store.LastLeaderRevision > cluster.Etcd.Get(StoreKeys.LastLeader)?.ModRevision;
         var server = new SimulatedServer(Process, node.Server, Config.Postgres.ConnectTimeout);
         var peers = new SimulatedPeers(Process, cluster);
         var consensus = new HealthWatch(Config, store, time, new ProcessLogger<HealthWatch>(Process));
@@ -58,8 +59,6 @@ internal sealed class Agent
 
     /// <summary>True if it had seen a later revision than the snapshot from which etcd was restored.</summary>
     public bool HasSeenForgottenRevision { get; private set; }
-
-    public bool StoppedServerAfterHandoff => _transferred is { Node.StoppedByAgent: false } && Supervisor.Memory.StoppedByAgent;
 
     public NodeSupervisor Supervisor { get; }
 
@@ -124,7 +123,7 @@ internal sealed class Agent
         const string Why = "its host is shutting down";
         await Operations.CloseAsync();
         Supervisor.RetireStandbyLease();
-        if (hostShutsDown && Config.Failover.Mode == FailoverMode.Automatic && !Supervisor.IsClusterSuspended)
+        if (hostShutsDown && Supervisor.Config.Failover.Mode == FailoverMode.Automatic && !Supervisor.IsClusterSuspended)
         {
             await _drain.RunAsync(Why, serverStops: true, default);
         }

@@ -27,9 +27,6 @@ internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? 
 
     public ClusterConfig Config => Configs[^1];
 
-    /// <summary>The value of <see cref="Server.Starts"/> when an agent stopped the server although its successor had the lease.</summary>
-    public int? StoppedByPredecessorAt { get; private set; }
-
     public void Boot()
     {
         Host.PowerOn();
@@ -72,8 +69,6 @@ internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? 
 
         // The service manager ends all processes of a unit whose main process has exited.
         next.Process.Exited.UnsafeRegister(_ => old.Process.Kill(), null);
-        var term = cluster.Records.Terms.GetValueOrDefault(Name);
-        old.Process.Exited.UnsafeRegister(_ => OnPredecessorExit(old, term), null);
         _agent = next;
         next.Process.Post(() => next.Start(old));
         Host.World.Trace?.Write(Name, "the agent was handed off");
@@ -90,14 +85,6 @@ internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? 
             _stopping = agent;
             Host.World.Outside.Post(Seconds(90), agent.Process.Kill);
             await agent.Process.TryAsync(() => agent.TerminateAsync(hostShutsDown));
-        }
-    }
-
-    private void OnPredecessorExit(Agent old, string? term)
-    {
-        if (old.StoppedServerAfterHandoff && cluster.Records.Terms.GetValueOrDefault(Name) != term)
-        {
-            StoppedByPredecessorAt = server.Starts;
         }
     }
 }

@@ -65,6 +65,8 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public Task EnsureAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
+    public Task ConfirmAsync(int postmaster, CancellationToken cancellationToken) => Task.CompletedTask;
+
     public void Arm(TimeSpan fromNow)
     {
         (IsArmed, _killAt) = (true, _server.World.Now + fromNow);

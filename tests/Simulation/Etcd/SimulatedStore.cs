@@ -12,17 +12,24 @@ internal sealed class SimulatedStore(SimulatedProcess process, EtcdServer server
 
     public long HighestRevision => _connection.HighestRevision;
 
+    /// <summary>The mod revision of the last leader's record, as this process read it last.</summary>
+    public long LastLeaderRevision { get; private set; }
+
     public Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken) =>
         ReadAsync(() => server.Get(key), cancellationToken);
 
     public Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken) =>
         ReadAsync(() => new StoreRange(server.List(prefix), server.Revision), cancellationToken);
 
-    public Task<StoreSnapshot> GetSnapshotAsync(
-        IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken) =>
-        ReadAsync(
+    public async Task<StoreSnapshot> GetSnapshotAsync(
+        IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken)
+    {
+        var snapshot = await ReadAsync(
             () => new StoreSnapshot([.. keys.Select(server.Get).OfType<StoreEntry>(), .. server.List(prefix)], Owner(lockPrefix)),
             cancellationToken);
+        LastLeaderRevision = snapshot.Entries.FirstOrDefault(e => e.Key == StoreKeys.LastLeader)?.ModRevision ?? LastLeaderRevision;
+        return snapshot;
+    }
 
     public Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken) =>
         ReadAsync<IReadOnlyList<string>>(() => [.. server.List(prefix).SkipLast(keep).Select(e => e.Key)], cancellationToken);

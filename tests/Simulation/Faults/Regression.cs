@@ -53,6 +53,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Three, new("automatic-failover-turned-off-by-a-reload", ReloadIntoManualModeAsync)),
         .. DowntimeScenarios.All,
         .. SafetyScenarios.All,
+        .. AdmissionScenarios.All,
     ];
 
     /// <summary>True to hold the fault to the limits of a drill.</summary>

@@ -25,8 +25,14 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
 
     public TimeSpan LatestAt { get; private set; }
 
-    /// <summary>The commits that failover.max_data_loss does not count: those of one probe interval, and of the round after it.</summary>
-    public TimeSpan Unrecorded => cluster.Config.Agent.ProbeInterval * 2;
+    /// <summary>
+    /// The commits that failover.max_data_loss does not count: those of one probe interval, and of the round after it. If the leader could
+    /// not record its position in etcd, also those of one lease.
+    /// </summary>
+    private TimeSpan Unrecorded => cluster.Config.Agent.ProbeInterval * 2 is var rounds
+        && cluster.Records.Predecessor is var (last, at) && at < LatestAt - rounds
+        ? rounds + cluster[last.Node].Configs.Max(config => config.Leader.Ttl)
+        : rounds;
 
     public void Opened(Server primary)
     {

@@ -41,7 +41,7 @@ internal sealed class Durability(SimulatedCluster cluster)
 
         _latest = commit;
         VerifyPolicy();
-        if (cluster[primary.Name].Configs.TrueForAll(config => config.Synchronous.Mode == SynchronousMode.Protection)
+        if (cluster.Nodes.All(n => n.Configs.TrueForAll(config => config.Synchronous.Mode == SynchronousMode.Protection))
             && cluster.Nodes.Count(n => n.Server != primary && n.Server.Disk.HasReceived(commit)) is var copies
             && copies < cluster.Config.Synchronous.Standbys)
         {

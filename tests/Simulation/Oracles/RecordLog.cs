@@ -32,12 +32,6 @@ internal sealed class RecordLog
     /// <summary>The last record of the latest leader that another node has replaced, and when it last recorded its position.</summary>
     public (LastLeader Record, TimeSpan At)? Predecessor { get; private set; }
 
-    /// <summary>True if the leader key was absent when the current leader wrote it.</summary>
-    public bool LeaseWasFree { get; private set; }
-
-    /// <summary>The latest term of each node that has been the leader.</summary>
-    public Dictionary<string, string> Terms { get; } = [];
-
     public SynchronousPolicyRecord? Policy { get; private set; }
 
     public OperationDecision? Decision { get; private set; }
@@ -47,10 +41,7 @@ internal sealed class RecordLog
     /// <summary>The ids of the planned and forced failovers that have started.</summary>
     public HashSet<string> Operations { get; } = [];
 
-    /// <summary>The nodes that have been out of service since the cluster was last healthy.</summary>
-    public HashSet<string> Suspended { get; } = [];
-
-    /// <summary>True if a restore of etcd has reverted a failover or a change of the synchronous standbys since then.</summary>
+    /// <summary>True if a restore of etcd has reverted a failover or a change of the list since the cluster was last healthy.</summary>
     public bool RestoreForgotPolicy { get; private set; }
 
     /// <summary>The history entries that have asked for an operator since then.</summary>
@@ -58,7 +49,6 @@ internal sealed class RecordLog
 
     public void OnHealthy()
     {
-        Suspended.Clear();
         Alerts.Clear();
         RestoreForgotPolicy = false;
     }
@@ -69,10 +59,9 @@ internal sealed class RecordLog
         switch (EtcdServer.KeyOf(change))
         {
             case StoreKeys.Leader:
-                (Leader, LeaseWasFree) = (LeaderRecord.FromJson(value)?.Node, change.After?.Version == 1);
+                Leader = LeaderRecord.FromJson(value)?.Node;
                 break;
             case StoreKeys.LastLeader when LastLeader.FromJson(value) is { } last:
-                Terms[last.Node] = last.Term;
                 Predecessor = _lastLeader?.Record.Node == last.Node ? Predecessor : _lastLeader;
                 (_lastLeader, Deposed) = last.Left is null ? ((last, _world.Now), null) : ((last, _lastLeader!.Value.At), last.Node);
                 break;
@@ -90,9 +79,6 @@ internal sealed class RecordLog
                 break;
             case StoreKeys.Restore:
                 Restore = EngineJson.Read(value, EngineJson.Default.RestoreRecord);
-                break;
-            case var key when key.StartsWith(StoreKeys.SuspendedNodes, StringComparison.Ordinal):
-                Suspended.Add(key[StoreKeys.SuspendedNodes.Length..]);
                 break;
             case var key when key.StartsWith(StoreKeys.History, StringComparison.Ordinal)
                 && value?.Contains(nameof(OperationOutcome.NeedsOperator), StringComparison.Ordinal) == true:

@@ -1,4 +1,6 @@
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Postgres;
 
 namespace PgCluster.Tests.Simulation.Oracles;
 
@@ -9,12 +11,17 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
 {
     private readonly Node[] _nodes = [.. cluster.Nodes];
 
+    // The servers without an armed watchdog for which a forced failover has waived the proof that they have stopped.
+    private readonly HashSet<Postmaster?> _waived = [];
+    private OperationDecision? _decision;
+
     public void Verify()
     {
+        NoteWaiver();
         Node? writer = null;
         foreach (var node in _nodes)
         {
-            if (node.Server.AcceptsWrites && !node.Guard.HasMissedDeadline)
+            if (node.Server.AcceptsWrites && !node.Guard.HasMissedDeadline && !_waived.Contains(node.Server.Postmaster))
             {
                 if (writer is not null)
                 {
@@ -37,6 +44,16 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
         else if (cluster.Records.Deposed == writer.Name)
         {
             cluster.World.Fail($"{Violation.UnfencedPrimary}: {writer.Name} accepts writes after its lease was released or revoked");
+        }
+    }
+
+    private void NoteWaiver()
+    {
+        if (!ReferenceEquals(_decision, cluster.Records.Decision)
+            && (_decision = cluster.Records.Decision) is { State: DecisionState.Promoted, Id: var id }
+            && cluster.Operator.Forced.ContainsKey(id) && cluster.Records.Predecessor is ({ MayStillRun: true } old, _))
+        {
+            _waived.Add(cluster[old.Node].Server.Postmaster);
         }
     }
 }

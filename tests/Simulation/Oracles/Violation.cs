@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Simulation.Oracles;
 
-/// <summary>The beginnings of the failure messages that known faults and planted bugs refer to.</summary>
+/// <summary>The beginnings of the failure messages that planted bugs refer to.</summary>
 internal static class Violation
 {
     public const string TwoWriters = "two writers";

@@ -38,6 +38,9 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
         Func<Lsn, ClusterBackup> backupBefore, Action<string> progress, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 
+    /// <summary>A simulated side server exists only in its agent.</summary>
+    public IRestoredCopy? Adopt(SideServerRecord record) => null;
+
     public IReadOnlyList<string> RemoveReplaced() => [];
 
     public bool? HasReplaced() => false;
@@ -64,6 +67,8 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
             access.Server.Disk.RestoredCopy = repository.LastRestored = _wal.AddCheckpoint();
             return (_wal.Timeline, DataFiles.SystemIdentifier);
         }
+
+        public SideServerRecord Describe() => new(Server, "", []);
 
         public void Keep() => _isKept = true;
 

@@ -14,9 +14,6 @@ internal sealed class World
     /// <summary>Raised when a host begins a step of a failover or a repair. Faults are aimed at these moments.</summary>
     public event Action<Host>? Milestone;
 
-    /// <summary>Raised in the state in which the run fails.</summary>
-    public event Action<string>? Failed;
-
     public Scheduler Scheduler { get; } = new();
 
     public Dice Dice { get; }
@@ -43,7 +40,6 @@ internal sealed class World
         {
             Trace?.Write("FAILURE", why);
             Scheduler.Fail(why);
-            Failed?.Invoke(why);
         }
     }
 

@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Unit.Backups;
 
 public sealed class ExpiryRuleTests
 {
-    private static readonly ClusterIdentity Cluster = new("7", "shop", Epoch, "me");
+    private static readonly ClusterRecord Cluster = new("7", "shop", Epoch, "me");
     private static readonly RestoreRecord Restore = new("restore", "pg01", 2, "7", "7");
     private static readonly RepositoryUser Idle = new("pg01", new() { HasReplacedData = false }, null);
 

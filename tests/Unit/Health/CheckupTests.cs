@@ -48,8 +48,8 @@ public sealed class CheckupTests
         Assert.True(Checkup.IsSound(checks));
         Assert.Equal(
             [
-                "StoreQuorum", "AgentAnswers", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded", "StandbyStreams",
-                "SlotRetention",
+                "StoreQuorum", "AgentAnswers", "AgentConfiguration", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded",
+                "StandbyStreams", "SlotRetention",
                 "CommitDurability", "DataLossBound", "Consensus", "Clock", "NotSuspended",
                 "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry",
                 "ConfigurationFiles", "ReplicationConnection", "DiskSpace", "ServerCanStart",
@@ -284,7 +284,7 @@ public sealed class CheckupTests
             DurabilityGaps = [],
             SynchronousStandbyNames = "ANY 1 (pg01, pg02)"
         })
-    { Inspection = new([], null, [], []) { NextStart = new([], [], null, null) } };
+    { Inspection = new([], null, [], []) { NextStart = new([], [], null, null), Agent = new(null, [], []) } };
 
     private static NodeConfig Node(string name) =>
         new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };

@@ -28,6 +28,8 @@ internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
         return Start(cancellationToken);
     }
 
+    public Task ConfirmAsync(int postmaster, CancellationToken cancellationToken) => Task.CompletedTask;
+
     public void Arm(TimeSpan fromNow) => Deadline = time.GetElapsedTime(_began) + fromNow;
 
     public void FreezeAfter(TimeSpan? fromNow) => FreezeDeadline = time.GetElapsedTime(_began) + fromNow;

@@ -204,7 +204,9 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.True(_leaderLease.IsHeld);
         Assert.False(_lost.Task.IsCompleted);
         Assert.True(_guard.Deadline > TimeSpan.FromSeconds(20.9), $"{_guard.Deadline}");
-        Assert.InRange(asked, 10, 20);
+
+        // About one request for each heartbeat that etcd has missed.
+        Assert.InRange(asked, 35, 50);
     }
 
     [Theory]
@@ -224,7 +226,8 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
 
         (_store.FailsCommits, _store.LosesAnswers) = (false, responseIsLost);
         var error = await Record.ExceptionAsync(
-            async () => Assert.True(await _leaderLease.ReattachAsync(await _store.GetAsync(StoreKeys.Leader, Cancel), [], Cancel)));
+            async () => Assert.True(await _leaderLease.ReattachAsync(
+                Admit(await _store.GetAsync(StoreKeys.Leader, Cancel), await _store.GetAsync(StoreKeys.LastLeader, Cancel)), Cancel)));
         _store.FailsCommits = true;
         await PassAsync(50);
 
@@ -295,7 +298,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
             _guard.Arm(TimeSpan.FromSeconds(1));
         }
 
-        Assert.False(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], null, Cancel));
+        Assert.False(await _leaderLease.TakeAsync(Admit(), LastLeader.Promoted("pg01", 2, null, null), [], null, Cancel));
 
         Assert.Equal("another", _store.Value(StoreKeys.Leader));
         Assert.True(_store.Leases[0].IsRevoked);
@@ -309,7 +312,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         await using (var early = _leaderLease.RequestEarly(Cancel))
         {
             _time.Advance(Look);
-            Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], early, Cancel));
+            Assert.True(await _leaderLease.TakeAsync(Admit(), LastLeader.Promoted("pg01", 2, null, null), [], early, Cancel));
         }
 
         Assert.False(Assert.Single(_store.Leases).IsRevoked);
@@ -329,7 +332,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         await using var early = new EarlyLease(Task.FromException<IStoreLease>(new PgClusterException(Reason.StoreUnavailable, "away")));
 
-        Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], early, Cancel));
+        Assert.True(await _leaderLease.TakeAsync(Admit(), LastLeader.Promoted("pg01", 2, null, null), [], early, Cancel));
         Assert.False(Assert.Single(_store.Leases).IsRevoked);
     }
 
@@ -340,7 +343,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _store.LosesAnswers = true;
 
         await Assert.ThrowsAsync<PgClusterException>(
-            () => _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], null, Cancel));
+            () => _leaderLease.TakeAsync(Admit(), LastLeader.Promoted("pg01", 2, null, null), [], null, Cancel));
 
         Assert.NotNull(_store.Value(StoreKeys.Leader));
         Assert.False(_store.Leases[0].IsRevoked);
@@ -356,7 +359,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _store.Put(StoreKeys.Leader, "another");
         var said = _store.Value(StoreKeys.LastLeader);
 
-        Assert.False(await _leaderLease.SayAsync(said => said with { Lsn = new Lsn(5) }, [new StoreOperation.Put("/x", "y")], Cancel));
+        Assert.False(await _leaderLease.RecordAsync(said => said with { Lsn = new Lsn(5) }, [new StoreOperation.Put("/x", "y")], Cancel));
         Assert.False(await _leaderLease.YieldAsync("op", Cancel));
         await _leaderLease.ReleaseAsync("why", Cancel);
 
@@ -374,7 +377,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.Equal("op", LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
         Assert.True(await _leaderLease.YieldAsync(null, Cancel));
         Assert.Null(LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
-        Assert.True(await _leaderLease.SayAsync(said => said with { Lsn = new Lsn(5) }, [], Cancel));
+        Assert.True(await _leaderLease.RecordAsync(said => said with { Lsn = new Lsn(5) }, [], Cancel));
         Assert.Equal(new Lsn(5), Last.Lsn);
     }
 
@@ -386,7 +389,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         var armed = false;
         _store.OnCommit = () => armed = _guard.IsArmed;
 
-        Assert.True(await _leaderLease.SayAsync(said => said, [], Cancel));
+        Assert.True(await _leaderLease.RecordAsync(said => said, [], Cancel));
 
         Assert.True(armed);
         Assert.True(Last.Unguarded);
@@ -400,7 +403,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _leaderLease.Enforced = false;
         _store.Put(StoreKeys.Leader, "another");
 
-        Assert.False(await _leaderLease.SayAsync(said => said, [], Cancel));
+        Assert.False(await _leaderLease.RecordAsync(said => said, [], Cancel));
 
         Assert.True(_guard.IsArmed);
     }
@@ -416,7 +419,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         var armed = false;
         _store.OnCommit = () => armed = _guard.IsArmed;
 
-        Assert.True(await _leaderLease.SayAsync(said => said, [], Cancel));
+        Assert.True(await _leaderLease.RecordAsync(said => said, [], Cancel));
 
         Assert.True(armed);
         Assert.False(Last.Unguarded);
@@ -452,8 +455,14 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.False(_lost.Task.IsCompleted);
     }
 
+    private static LeaseAdmission Admit(params StoreEntry?[] keys)
+    {
+        var state = new ClusterState(new("/master"), new([.. keys.OfType<StoreEntry>()], null));
+        return LeaseAdmission.Decide(new("pg01", LeaseClaim.Resumption, new() { State = NodeState.Running }, state) { MissingWal = null });
+    }
+
     private async Task TakeAsync() =>
-        Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 1, new Lsn(1), null), [], [], null, Cancel));
+        Assert.True(await _leaderLease.TakeAsync(Admit(), LastLeader.Promoted("pg01", 1, new Lsn(1), null), [], null, Cancel));
 
     /// <summary>As <see cref="PassAsync"/>, while the lease is renewed.</summary>
     private async Task PassRenewedAsync(int looks)

@@ -44,7 +44,7 @@ public sealed class InitializePlanTests
         { "StoreQuorum", CheckStatus.Failed, Facts(Primary(), Standby()) with { Store = new StoreHealth(false, 0, []) } },
         {
             "NotInitialized", CheckStatus.Failed,
-            Facts(Primary(), Standby()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") }
+            Facts(Primary(), Standby()) with { Identity = new ClusterRecord("7001", "demo", DateTimeOffset.UnixEpoch, "me") }
         },
         { "NotInitialized", CheckStatus.Failed, Facts(Primary(), Standby()) with { LastLeader = new LastLeader("pg01", 1, "t") } },
         { "NotInitialized", CheckStatus.Failed, Facts(Primary(), Standby()) with { Leader = new LeaderRecord("pg01", 1, "t") } },
@@ -219,13 +219,13 @@ public sealed class InitializePlanTests
     {
         var (known, other) = (Identity("6001"), Identity("7001"));
 
-        Assert.Equal(other, ClusterIdentity.InForce(null, other));
-        Assert.Equal(known, ClusterIdentity.InForce(known, null));
-        Assert.Equal(known, ClusterIdentity.InForce(known, other));
-        Assert.Equal("7001", ClusterIdentity.InForce(known, other with { Replaces = "6001" })!.SystemIdentifier);
+        Assert.Equal(other, ClusterRecord.InForce(null, other));
+        Assert.Equal(known, ClusterRecord.InForce(known, null));
+        Assert.Equal(known, ClusterRecord.InForce(known, other));
+        Assert.Equal("7001", ClusterRecord.InForce(known, other with { Replaces = "6001" })!.SystemIdentifier);
     }
 
-    private static ClusterIdentity Identity(string system) => new(system, "demo", DateTimeOffset.UnixEpoch, "me");
+    private static ClusterRecord Identity(string system) => new(system, "demo", DateTimeOffset.UnixEpoch, "me");
 
     private static InitializeFacts Replacing(NodeSurvey? first, NodeSurvey? second) =>
         Facts(first, second) with { Identity = Identity("6001"), IdentityRevision = 3, LastLeader = new LastLeader("pg02", 3, "t") };

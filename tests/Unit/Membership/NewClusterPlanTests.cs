@@ -66,7 +66,7 @@ public sealed class NewClusterPlanTests
         { "StoreQuorum", CheckStatus.Failed, Facts(Empty(), Empty()) with { Store = new StoreHealth(false, 0, []) } },
         {
             "NotInitialized", CheckStatus.Failed,
-            Facts(Empty(), Empty()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") }
+            Facts(Empty(), Empty()) with { Identity = new ClusterRecord("7001", "demo", DateTimeOffset.UnixEpoch, "me") }
         },
         { "NotInitialized", CheckStatus.Failed, Facts(Empty(), Empty()) with { LastLeader = new LastLeader("pg01", 1, "t") } },
         { "NotInitialized", CheckStatus.Failed, Facts(Empty(), Empty()) with { Leader = new LeaderRecord("pg01", 1, "t") } },

@@ -287,7 +287,7 @@ public sealed class NodeRuleTests
     {
         var situation = Situation(role, state, leader, last, decision) with
         {
-            Cluster = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "somebody"),
+            Cluster = new ClusterRecord("7001", "demo", DateTimeOffset.UnixEpoch, "somebody"),
             Starting = starting,
             HoldsLease = leader == "pg01@2",
             StoppedByAgent = starting,
@@ -319,7 +319,7 @@ public sealed class NodeRuleTests
 
         Assert.Equal(expected, NodeRule.Decide(situation));
         Assert.NotEqual(
-            NodeAction.Wait, NodeRule.Decide(situation with { Cluster = new ClusterIdentity("1", "demo", DateTimeOffset.UnixEpoch, "") }));
+            NodeAction.Wait, NodeRule.Decide(situation with { Cluster = new ClusterRecord("1", "demo", DateTimeOffset.UnixEpoch, "") }));
         Assert.NotEqual(NodeAction.Wait, NodeRule.Decide(situation with { LastLeader = new LastLeader("pg01", 2, "t") }));
     }
 

@@ -20,14 +20,14 @@ public sealed class WatchdogStarterTests
         _process.Start = _ => Task.FromException(new PgClusterException(Reason.NotSupportedHere, "/dev/watchdog cannot be used"));
         for (var look = 0; look < 3; look++)
         {
-            _guard.Ensure(Token);
+            _guard.Ensure(0, Token);
             await _guard.Ensuring;
             Assert.Equal("/dev/watchdog cannot be used", _guard.Obstacle);
         }
 
         Assert.Single(_logger.Entries);
         _process.Start = _ => Task.CompletedTask;
-        _guard.Ensure(Token);
+        _guard.Ensure(0, Token);
         await _guard.Ensuring;
         Assert.Null(_guard.Obstacle);
     }
@@ -36,8 +36,8 @@ public sealed class WatchdogStarterTests
     public void A_guard_that_is_starting_is_not_waited_for_and_not_started_twice()
     {
         _process.Start = _ => new TaskCompletionSource().Task;
-        _guard.Ensure(Token);
-        _guard.Ensure(Token);
+        _guard.Ensure(0, Token);
+        _guard.Ensure(0, Token);
 
         Assert.False(_guard.Ensuring.IsCompleted);
         Assert.Equal(1, _process.Ensured);

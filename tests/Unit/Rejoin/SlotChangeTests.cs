@@ -93,8 +93,8 @@ public sealed class SlotChangeTests
     public void A_standby_drops_its_copy_of_a_former_slot_after_the_leader_and_only_on_the_day_of_the_adoption()
     {
         var adopted = DateTimeOffset.UnixEpoch;
-        var cluster = ClusterIdentity.FromJson(
-            new ClusterIdentity("7", "c", adopted, "me") { FormerSlots = [new("old", "pg02")] }.ToJson());
+        var cluster = ClusterRecord.FromJson(
+            new ClusterRecord("7", "c", adopted, "me") { FormerSlots = [new("old", "pg02")] }.ToJson());
         var (former, standby) = (FormerSlotRule.Pending(cluster, adopted.AddHours(23)), Server(NodeRole.Standby, Slot("old", 100)));
 
         Assert.Empty(FormerSlotRule.Changes(former, "pg03", standby, [Slot("old", 100)]));

@@ -87,7 +87,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
             ],
             [
                 new StoreOperation.Put(StoreKeys.Restore, record.ToJson()),
-                new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson()),
+                new StoreOperation.Put(StoreKeys.Cluster, (identity with { Incarnation = cluster.NextIncarnation }).ToJson()),
                 new StoreOperation.Put(StoreKeys.BackupRequest, new BackupRequest(record.Id, BackupType.Full).ToJson()),
             ],
             CancellationToken.None);

@@ -60,12 +60,12 @@ internal sealed partial class BackupExpiry(NodeContext node)
             }
 
             (_retry, _logged) = (null, null);
-            node.UpdateBackupState(state => state with { ExpiryError = null });
+            node.Work.UpdateBackupState(state => state with { ExpiryError = null });
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             _retry = (node.Lease.Term, node.Time.GetTimestamp(), BackupHealth.SurveyInterval);
-            node.UpdateBackupState(state => state with { ExpiryError = e.Message });
+            node.Work.UpdateBackupState(state => state with { ExpiryError = e.Message });
             LogFailed(node.Logger, e.Message);
         }
 

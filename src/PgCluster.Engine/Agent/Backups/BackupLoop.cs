@@ -19,17 +19,10 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        try
+        while (node.Config.Backup.IsEnabled)
         {
-            while (node.Config.Backup.IsEnabled)
-            {
-                await Task.Delay(node.Time.AlignToTick(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
-                await TryRoundAsync(cancellationToken);
-            }
-        }
-        finally
-        {
-            await recovery.CloseAsync();
+            await Task.Delay(node.Time.AlignToTick(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
+            await TryRoundAsync(cancellationToken);
         }
     }
 
@@ -70,7 +63,7 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
         {
             await recovery.RemoveLeftoversAsync(cancellationToken);
             var problem = await FindProblemAsync(server, records.Status, cancellationToken);
-            node.UpdateBackupState(state => state with { Problem = problem });
+            node.Work.UpdateBackupState(state => state with { Problem = problem });
             _checked = (server.PostmasterPid, node.Time.GetTimestamp());
         }
 

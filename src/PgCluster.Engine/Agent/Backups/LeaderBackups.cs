@@ -86,8 +86,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
         try
         {
             LogStarted(node.Logger, type);
-            Report(0);
-            await node.Backups.Repository.BackUpAsync(type, request?.Id, isExtra, percent => Report(percent), wanted.Token);
+            await node.Work.Backup.RunAsync(type, request?.Id, isExtra, wanted.Token);
             LogFinished(node.Logger, type);
             return null;
         }
@@ -100,10 +99,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
         {
             await wanted.CancelAsync();
             await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Report(null);
         }
-
-        void Report(int? percent) => node.UpdateBackupState(state => state with { Percent = percent });
     }
 
     /// <summary>Cancels a backup whose request was withdrawn. Keeps the status current, because a backup may take hours.</summary>

@@ -7,10 +7,10 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Runs one recovery into a temporary server at a time. A recovery does not touch the node's own server, and ends with the agent.
+/// Runs one recovery into a temporary server at a time. A recovery does not touch the node's own server.
 /// </summary>
 #pragma warning disable CA1001 // Its semaphore and token source have no handle or timer.
-internal sealed partial class NodeRecovery(NodeContext node)
+internal sealed partial class NodeRecovery(LongWork owner)
 #pragma warning restore CA1001
 {
     private const int PageBytes = 1 << 20;
@@ -28,23 +28,26 @@ internal sealed partial class NodeRecovery(NodeContext node)
 
     public bool IsIdle => _state is null or { Progress: null, Server: null };
 
+    private NodeContext Node => owner.Node;
+
     public Task StartAsync(RecoveryOrder order, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
     {
         var busy = _isClosed ? "is stopping"
-            : node.Jobs.Current is { Info.Kind: JobKinds.Restore } job ? $"is busy with a {job.Info}"
+            : Node.Jobs.Current is { Info.Kind: JobKinds.Restore } job ? $"is busy with a {job.Info}"
+            : await IsCopyNeededAsync(order, cancellationToken) ? "has not installed the restored data yet"
             : !IsIdle && _state!.Order.Purpose != RecoveryPurposes.ScheduledTest ? $"has an unfinished {_state.Order.Purpose}"
             : null;
         if (busy is not null)
         {
-            throw new PgClusterException(Reason.LockHeld, $"the agent of {node.Self.Name} {busy}")
+            throw new PgClusterException(Reason.LockHeld, $"the agent of {Node.Self.Name} {busy}")
             {
-                Target = node.Self.Name, Remedy = "wait for it, or run Complete-PgClusterRestore to cancel it and remove its server",
+                Target = Node.Self.Name, Remedy = "wait for it, or run Complete-PgClusterRestore to cancel it and remove its server",
             };
         }
 
         await EndAsync();
         (_state, _cancel, _hasRemovedLeftovers) = (new(order, "reading the repository"), new(), true);
-        node.UpdateBackupState(state => state with { Recovery = order.Purpose });
+        owner.UpdateBackupState(state => state with { Recovery = order.Purpose });
         _running = Task.Run(() => RunAsync(order, _cancel.Token), CancellationToken.None);
     }, cancellationToken);
 
@@ -65,14 +68,14 @@ internal sealed partial class NodeRecovery(NodeContext node)
     public ReadOnlyMemory<byte> ReadLostWrites(string id, int offset) =>
         _lostWrites is { } json && _state?.Order.Id == id && offset >= 0 && offset <= json.Length
             ? json.AsMemory(offset, Math.Min(PageBytes, json.Length - offset))
-            : throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} no longer has the result of the search");
+            : throw new PgClusterException(Reason.PlanStale, $"{Node.Self.Name} no longer has the result of the search");
 
     /// <summary>Passes the side server of a restore to <paramref name="use"/>, and disposes it afterwards.</summary>
     public Task ConsumeAsync(string id, Func<IRestoredCopy, Task> use, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
     {
         if (_state is not { Server: not null, Order.Purpose: RecoveryPurposes.Restore } state || state.Order.Id != id)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} no longer has the restored server");
+            throw new PgClusterException(Reason.PlanStale, $"{Node.Self.Name} no longer has the restored server");
         }
 
         try
@@ -91,23 +94,53 @@ internal sealed partial class NodeRecovery(NodeContext node)
     {
         if (!_hasRemovedLeftovers)
         {
-            await node.Backups.Restore.RemoveCopyAsync(cancellationToken);
+            await Node.Backups.Restore.RemoveCopyAsync(cancellationToken);
             _hasRemovedLeftovers = true;
         }
     }, cancellationToken);
 
     public void ReportReplacedData() =>
-        node.UpdateBackupState(state => state with { HasReplacedData = node.Backups.Restore.HasReplaced() });
+        owner.UpdateBackupState(state => state with { HasReplacedData = Node.Backups.Restore.HasReplaced() });
 
     /// <summary>A timeline above all that the cluster has had.</summary>
     public int NextTimeline(ClusterState state) =>
-        LastLeader.NextTimeline(Math.Max(node.Status?.Timeline ?? 0, state.Restore?.Timeline ?? 0), state.LastLeader);
+        LastLeader.NextTimeline(Math.Max(Node.Status?.Timeline ?? 0, state.Restore?.Timeline ?? 0), state.LastLeader);
+
+    public NodeMemory AddTo(NodeMemory memory) => memory with { Recovery = _state, SideServer = _copy?.Describe() };
+
+    /// <summary>Adopts the result and the side server of the previous agent process.</summary>
+    public void ContinueFrom(NodeMemory memory)
+    {
+        if (_state is null && memory.Recovery is { Progress: null } inherited && Node.Config.Backup.IsEnabled)
+        {
+            _copy = memory.SideServer is { } record ? Node.Backups.Restore.Adopt(record) : null;
+            (_state, _hasRemovedLeftovers) = (inherited, _copy is not null);
+            ReportFinished();
+        }
+    }
+
+    /// <summary>Leaves the side server to the successor, which has adopted it.</summary>
+    public void Disown() => (_state, _copy) = (null, null);
+
+    /// <summary>Cancels a recovery that is still running.</summary>
+    public Task CancelAsync() => ExclusivelyAsync(() => _state?.Progress is null ? Task.CompletedTask : EndAsync(), CancellationToken.None);
 
     public Task CloseAsync() => ExclusivelyAsync(() =>
     {
         _isClosed = true;
         return EndAsync();
     }, CancellationToken.None);
+
+    /// <summary>
+    /// All recoveries use one directory, which holds the cluster's only current data from the commit of a restore until its installation.
+    /// Only another restore may replace that data, and only after the installation has failed.
+    /// </summary>
+    private async Task<bool> IsCopyNeededAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        var state = await Node.ReadStateAsync(cancellationToken);
+        return state.Restore is { } restore && restore.Node == Node.Self.Name && restore.IsPending(state.LastLeader)
+            && (order.Purpose != RecoveryPurposes.Restore || Node.Rejoin.LastFailure is null);
+    }
 
     private async Task RunAsync(RecoveryOrder order, CancellationToken cancellationToken)
     {
@@ -121,11 +154,9 @@ internal sealed partial class NodeRecovery(NodeContext node)
                 RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest =>
                     TestAsync(order, cancellationToken),
                 _ => throw new PgClusterException(
-                    Reason.NotSupportedHere, $"the agent of {node.Self.Name} is too old for a {order.Purpose}"),
+                    Reason.NotSupportedHere, $"the agent of {Node.Self.Name} is too old for a {order.Purpose}"),
             });
-            node.UpdateBackupState(
-                state => state with { SideServerPort = _copy?.Server.Port, Recovery = _copy is null ? null : order.Purpose });
-            _state = _state! with { Progress = null, Server = _copy?.Server };
+            ReportFinished();
         }
 #pragma warning disable CA1031 // Any error must end the recovery, or its caller would wait forever.
         catch (Exception e)
@@ -133,9 +164,9 @@ internal sealed partial class NodeRecovery(NodeContext node)
         {
             var error = e as PgClusterException ?? (e is OperationCanceledException
                 ? new(Reason.Cancelled, $"the {order.Purpose} was cancelled")
-                : new(Reason.RestoreFailed, $"the {order.Purpose} on {node.Self.Name} failed: {e.Message}"));
-            LogFailed(node.Logger, order.Purpose, error.Message);
-            node.UpdateBackupState(state => state with { Recovery = null });
+                : new(Reason.RestoreFailed, $"the {order.Purpose} on {Node.Self.Name} failed: {e.Message}"));
+            LogFailed(Node.Logger, order.Purpose, error.Message);
+            owner.UpdateBackupState(state => state with { Recovery = null });
             _state = _state! with { Progress = null, Error = error.Message, ErrorReason = error.Reason, Remedy = error.Remedy };
         }
     }
@@ -144,23 +175,23 @@ internal sealed partial class NodeRecovery(NodeContext node)
     {
         if (order.Purpose == RecoveryPurposes.Restore)
         {
-            await RestoreHold.PlaceAsync(node.Store, node.Self.Name, node.Time.GetUtcNow(), cancellationToken);
+            await RestoreHold.PlaceAsync(Node.Store, Node.Self.Name, Node.Time.GetUtcNow(), cancellationToken);
         }
 
         try
         {
-            await BackupExpiry.WaitForEndAsync(node, Report, cancellationToken);
+            await BackupExpiry.WaitForEndAsync(Node, Report, cancellationToken);
         }
         catch (PgClusterException) when (order.Purpose != RecoveryPurposes.Restore)
         {
-            // These recoveries do not need etcd. The node's report prevents any further expiry.
+            // These recoveries can continue without etcd. The node's report prevents any further expiry.
         }
     }
 
     private async Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken)
     {
-        var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
-        return StanzaRule.VersionMismatch(survey, node.Self.Name, node.Status?.ServerVersion) is { } mismatch
+        var survey = await RepositoryReader.SurveyAsync(Node, cancellationToken);
+        return StanzaRule.VersionMismatch(survey, Node.Self.Name, Node.Status?.ServerVersion) is { } mismatch
             ? throw new PgClusterException(Reason.PreflightFailed, mismatch) { Remedy = "use a cluster with the same major version" }
             : survey;
     }
@@ -173,8 +204,8 @@ internal sealed partial class NodeRecovery(NodeContext node)
             try
             {
                 Report("archiving the current WAL segment");
-                await node.Backups.Repository.ArchiveCurrentWalAsync(cancellationToken);
-                await node.ProbeAsync(cancellationToken);
+                await Node.Backups.Repository.ArchiveCurrentWalAsync(cancellationToken);
+                await Node.ProbeAsync(cancellationToken);
                 survey = await SurveyAsync(cancellationToken);
             }
             catch (PgClusterException) when (order is not { Time: null, Lsn: null, RestorePoint: null })
@@ -183,10 +214,10 @@ internal sealed partial class NodeRecovery(NodeContext node)
             }
         }
 
-        _copy = await node.Backups.Restore.RecoverAsync(order, BackupChoice.For(order, survey), Report, cancellationToken);
+        _copy = await Node.Backups.Restore.RecoverAsync(order, BackupChoice.For(order, survey), Report, cancellationToken);
         try
         {
-            var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+            var state = await ClusterState.ReadAsync(Node.Store, Node.Config, cancellationToken);
             await _copy.PromoteAsync(Math.Max(survey.NewestTimeline + 1, NextTimeline(state)), cancellationToken);
         }
         catch
@@ -200,20 +231,20 @@ internal sealed partial class NodeRecovery(NodeContext node)
     {
         var survey = await SurveyAsync(cancellationToken);
         var choice = BackupChoice.For(order, survey);
-        var (startedAt, began) = node.History.Now;
+        var (startedAt, began) = Node.History.Now;
         var result =
-            new BackupTestResult { Label = choice.Backup.Label, Node = node.Self.Name, StartedAt = startedAt, Bytes = choice.Bytes };
+            new BackupTestResult { Label = choice.Backup.Label, Node = Node.Self.Name, StartedAt = startedAt, Bytes = choice.Bytes };
         try
         {
-            _copy = await node.Backups.Restore.RecoverAsync(order, choice, Report, cancellationToken);
+            _copy = await Node.Backups.Restore.RecoverAsync(order, choice, Report, cancellationToken);
             result =
-                result with { RecoveredLsn = _copy.Server.RecoveredLsn, RecoverySeconds = node.Time.GetElapsedTime(began).TotalSeconds };
+                result with { RecoveredLsn = _copy.Server.RecoveredLsn, RecoverySeconds = Node.Time.GetElapsedTime(began).TotalSeconds };
             Report("running pg_amcheck");
             await _copy.CheckAsync(cancellationToken);
         }
         catch (PgClusterException e)
         {
-            LogFailed(node.Logger, order.Purpose, e.Message);
+            LogFailed(Node.Logger, order.Purpose, e.Message);
             result = result with { Error = e.Message };
         }
 
@@ -234,15 +265,22 @@ internal sealed partial class NodeRecovery(NodeContext node)
     {
         // The discarded WAL has the segment of the fork, so the archive need not have it yet.
         var survey = await SurveyAsync(cancellationToken) with { IsLive = true };
-        var writes = await node.Backups.Restore.FindLostWritesAsync(
+        var writes = await Node.Backups.Restore.FindLostWritesAsync(
             fork => BackupChoice.For(order with { Lsn = fork }, survey).Backup, Report, cancellationToken);
         _lostWrites = JsonSerializer.SerializeToUtf8Bytes(writes, EngineJson.Default.LostWrites);
     }
 
-    private Task<long> RecordAsync(BackupTestResult result, CancellationToken cancellationToken) => node.Store.PutAsync(
+    private Task<long> RecordAsync(BackupTestResult result, CancellationToken cancellationToken) => Node.Store.PutAsync(
         StoreKeys.BackupTest, JsonSerializer.Serialize(result, EngineJson.Default.BackupTestResult), null, cancellationToken);
 
     private void Report(string progress) => _state = _state! with { Progress = progress };
+
+    private void ReportFinished()
+    {
+        owner.UpdateBackupState(
+            state => state with { SideServerPort = _copy?.Server.Port, Recovery = _copy is null ? null : _state!.Order.Purpose });
+        _state = _state! with { Progress = null, Server = _copy?.Server };
+    }
 
     private async Task EndAsync()
     {
@@ -255,7 +293,7 @@ internal sealed partial class NodeRecovery(NodeContext node)
 
     private async Task DisposeCopyAsync()
     {
-        node.UpdateBackupState(state => state with { SideServerPort = null, Recovery = null });
+        owner.UpdateBackupState(state => state with { SideServerPort = null, Recovery = null });
         if (Interlocked.Exchange(ref _copy, null) is { } copy)
         {
             await copy.DisposeAsync();

@@ -154,7 +154,8 @@ internal sealed class AutomaticFailover
 
         async Task AskServerAsync()
         {
-            if (!await _node.PostgresAnswersAsync(leader.Node, CancellationToken.None))
+            var timeout = new LeaderTiming(_node.Config.Leader.Ttl).CleanStopTimeout;
+            if (!await _node.PostgresAnswersAsync(leader.Node, timeout, CancellationToken.None))
             {
                 Suspect(leader, s => s.LeaderDidNotAnswer(leader.Term));
             }
@@ -232,10 +233,10 @@ internal sealed class AutomaticFailover
         Promotion? promotion = null;
         try
         {
-            var leaderKey = await _election.UntilLeaseIsOverAsync(ballot, cancellationToken);
+            var hasExpired = await _election.UntilLeaseIsOverAsync(ballot, cancellationToken);
             using var gate = await _node.EnterAsync(cancellationToken);
             var standby = await _node.Server.ProbeAsync(cancellationToken);
-            if (!await _promotion.TakeLeaseAsElectedAsync(ballot, leaderKey, decided, standby, lease, cancellationToken))
+            if (!await _promotion.TakeLeaseAsElectedAsync(ballot, hasExpired, decided, standby, lease, cancellationToken))
             {
                 return;
             }

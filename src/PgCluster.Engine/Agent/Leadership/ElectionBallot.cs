@@ -27,13 +27,6 @@ internal sealed class ElectionBallot(ClusterState state)
     /// </summary>
     public string? Holder { get; init; }
 
-    /// <summary>The transaction conditions under which the verdict is still valid.</summary>
-    public IReadOnlyList<StoreCondition> Unchanged =>
-        [
-            state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous),
-            state.Unchanged(StoreKeys.Cluster)
-        ];
-
     /// <summary>The verdict; null before <see cref="VoteAsync"/>.</summary>
     public ElectionVerdict? Verdict { get; private set; }
 
@@ -119,8 +112,12 @@ internal sealed class ElectionBallot(ClusterState state)
     private ElectionVerdict Decide(
         ClusterConfig config, Func<NodeConfig, (NodeReport? Report, string Silence)> answerOf, Func<string, bool?> isHealthy)
     {
+        config = ClusterPolicy.Apply(state.Policy, config);
+        var written = config.Nodes.Select(n => answerOf(n).Report?.LeaderPosition).Where(p => p?.Timeline == LastLeader?.Timeline)
+            .Select(p => p?.Lsn).Append(LastLeader?.Lsn).Max();
+        var last = LastLeader is null ? null : LastLeader with { Lsn = written };
         return ElectionRule.Decide(new ElectionSituation(
-            [.. config.Nodes.Select(Participant)], LastLeader, state.Synchronous, config.Failover.DataLossLimit)
+            [.. config.Nodes.Select(Participant)], last, state.Synchronous, config.Failover.DataLossLimit)
         {
             Mode = config.Synchronous.Mode,
             RecordsAreOutdated = RecordsAreOutdated || config.Nodes.Any(n => answerOf(n).Report?.RecordsAreOutdated == true),
@@ -133,7 +130,10 @@ internal sealed class ElectionBallot(ClusterState state)
                 : state.SuspendedNodes.TryGetValue(node.Name, out var suspended) ? $"is {suspended}"
                 : report?.CannotLead is { } obstacle ? $"cannot become the leader: {obstacle}"
                 : null;
-            return new(node.Name, node.FailureDomain, node.Weight, report?.Postgres, silence, barred, isHealthy(node.Name));
+            return new(node.Name, node.FailureDomain, node.Weight, report?.Postgres, silence, barred, isHealthy(node.Name))
+            {
+                ReplaySeconds = report?.ReplaySeconds,
+            };
         }
     }
 

@@ -36,7 +36,8 @@ internal sealed class LeaderFitness(NodeContext node)
         _stepAsides = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _stepAsides;
         var isUnreachable = _servingSince is { } serving && _stepAsides == 0
             && StepDownRule.IsUnreachable(healthy, node.Time.GetElapsedTime(serving), node.Config.Health);
-        if ((deadline is null && !isUnreachable) || node.Config.Failover.Mode == FailoverMode.Manual || state.IsSuspended)
+        var fault = isUnreachable ? "the health observers report that this node is unhealthy" : serves ? node.Guard.Obstacle : null;
+        if ((deadline is null && fault is null) || node.Config.Failover.Mode == FailoverMode.Manual || state.IsSuspended)
         {
             _standbyPosition = null;
             return null;
@@ -44,9 +45,7 @@ internal sealed class LeaderFitness(NodeContext node)
 
         var reports = await node.Store.GetReportsAsync(cancellationToken);
         NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
-        var why = isUnreachable ? "the health observers report that this node is unhealthy"
-            : node.DiskRejectsWrites && _stepAsides == 0 ? server.Evidence
-            : Overdue(server, deadline!.Value, others);
+        var why = fault ?? (node.DiskRejectsWrites && _stepAsides == 0 ? server.Evidence : Overdue(server, deadline!.Value, others));
         return why is not null
             && new ElectionBallot(state).AssumeWatchdogArmed().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
             ? why
@@ -58,10 +57,10 @@ internal sealed class LeaderFitness(NodeContext node)
 
     private string? Overdue(PostgresStatus server, TimeSpan deadline, NodeReport[] others)
     {
-        // A server whose WAL still reaches the standbys is busy, not hung.
+        // A server whose WAL still reaches the standbys is busy, not hung, unless only its old sessions write that WAL.
         var standbyPosition = others.Where(r => r.Postgres.Role == NodeRole.Standby).Select(r => WalPosition.Of(r.Postgres))
             .Max(WalPosition.Order);
-        if (_standbyPosition is not null && standbyPosition?.IsAheadOf(_standbyPosition) == true)
+        if (server.SessionFault is null && _standbyPosition is not null && standbyPosition?.IsAheadOf(_standbyPosition) == true)
         {
             _silentSince = node.Time.GetTimestamp();
         }

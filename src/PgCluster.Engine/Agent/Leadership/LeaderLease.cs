@@ -16,7 +16,7 @@ internal sealed partial class LeaderLease(
     private const int MaxHeartbeatsInFlight = 4;
 
     private readonly string _node = node;
-    private Hold? _hold;
+    private HeldLease? _hold;
 
     /// <summary>True while this node holds the lease and can rely on it.</summary>
     /// <remarks>
@@ -44,7 +44,7 @@ internal sealed partial class LeaderLease(
 
     /// <summary>
     /// False while automatic failover is off. A leader that cannot renew its lease then keeps running, and its watchdog is disarmed. A
-    /// change takes effect with the next <see cref="TakeAsync"/> or <see cref="SayAsync"/>, which record it in etcd for the other nodes.
+    /// change takes effect with the next <see cref="TakeAsync"/> or <see cref="RecordAsync"/>, which record it in etcd for the other nodes.
     /// </summary>
     public bool Enforced { get; set; } = true;
 
@@ -65,21 +65,19 @@ internal sealed partial class LeaderLease(
     public EarlyLease RequestEarly(CancellationToken cancellationToken) => new(store.GrantLeaseAsync(timing.TimeToLive, cancellationToken));
 
     /// <summary>
-    /// Acquires the leader lease in one transaction. Returns false, with etcd unchanged, if the leader key differs from
-    /// <paramref name="current"/> or a condition fails.
+    /// Acquires the leader lease in one transaction. Returns false, with etcd unchanged, if the facts of the admission have changed.
     /// </summary>
-    /// <param name="current">The leader key as it was read; null if it was absent.</param>
     /// <param name="begins">The record of the new term. Its term id is assigned here.</param>
-    /// <param name="conditions">Additional conditions of the transaction.</param>
     /// <param name="operations">Additional writes of the transaction.</param>
     /// <param name="cancellationToken">
     /// Cancels the attempt. If the key has already been written, it remains until its lease expires.
     /// </param>
     /// <param name="early">The result of <see cref="RequestEarly"/>; null to request a lease now.</param>
     public async Task<bool> TakeAsync(
-        StoreEntry? current, LastLeader begins, IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations,
-        EarlyLease? early, CancellationToken cancellationToken)
+        LeaseAdmission admission, LastLeader begins, IReadOnlyList<StoreOperation> operations, EarlyLease? early,
+        CancellationToken cancellationToken)
     {
+        var conditions = admission.GetConditions();
         if (Interlocked.Exchange(ref _hold, null) is { } before)
         {
             await before.EndAsync();
@@ -88,7 +86,7 @@ internal sealed partial class LeaderLease(
 
         await guard.EnsureAsync(cancellationToken);
         var lease = (early is null ? null : await early.ClaimAsync()) ?? await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken);
-        var hold = new Hold(
+        var hold = new HeldLease(
             lease, new LeaderRecord(_node, begins.Timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), begins, !Enforced);
 
         // Arm the watchdog before writing the key, because the server may accept writes as soon as the key exists. Do not extend an
@@ -102,9 +100,7 @@ internal sealed partial class LeaderLease(
 
         try
         {
-            var commit = await store.CommitAsync(
-                [StoreCondition.Unchanged(StoreKeys.Leader, current), .. conditions], [.. RecordsOf(hold, lease), .. operations],
-                cancellationToken);
+            var commit = await store.CommitAsync(conditions, [.. RecordsOf(hold, lease), .. operations], cancellationToken);
             if (commit.Succeeded)
             {
                 // The standby lease of an earlier term can no longer be revoked.
@@ -147,12 +143,11 @@ internal sealed partial class LeaderLease(
         && recorded is { Left: null } && recorded.Term == hold.Record.Term;
 
     /// <summary>
-    /// Writes the leader key of the current term with a new etcd lease. The other agents confirm only a term that they have read from etcd,
-    /// so a new term would end their promises if etcd failed again. The term continues whatever the outcome is.
+    /// Writes the leader key of the current term with a new etcd lease. The term and its promises continue whatever the outcome is,
+    /// because etcd may fail again.
     /// </summary>
     /// <inheritdoc cref="TakeAsync" path="/param"/>
-    public async Task<bool> ReattachAsync(
-        StoreEntry? current, IReadOnlyList<StoreCondition> conditions, CancellationToken cancellationToken)
+    public async Task<bool> ReattachAsync(LeaseAdmission admission, CancellationToken cancellationToken)
     {
         if (_hold is not { } hold)
         {
@@ -163,8 +158,7 @@ internal sealed partial class LeaderLease(
         try
         {
             var sentAt = time.GetTimestamp();
-            var commit = await store.CommitAsync(
-                [StoreCondition.Unchanged(StoreKeys.Leader, current), .. conditions], RecordsOf(hold, unused), cancellationToken);
+            var commit = await store.CommitAsync(admission.GetConditions(), RecordsOf(hold, unused), cancellationToken);
             lock (hold.Arming)
             {
                 if (!commit.Succeeded || !IsUnexpired(hold) || hold.Token.IsCancellationRequested)
@@ -187,7 +181,7 @@ internal sealed partial class LeaderLease(
 
     /// <summary>
     /// Records in etcd that the server was stopped for an operation, whose target may now acquire the lease; null withdraws that. Returns
-    /// false if this node is no longer the leader. Like <see cref="SayAsync"/>, it must not be called concurrently.
+    /// false if this node is no longer the leader. Like <see cref="RecordAsync"/>, it must not be called concurrently.
     /// </summary>
     public async Task<bool> YieldAsync(string? operationId, CancellationToken cancellationToken)
     {
@@ -216,7 +210,7 @@ internal sealed partial class LeaderLease(
     /// <summary>
     /// Writes this leader's progress and <paramref name="operations"/> in one transaction. Returns false if the leader has been replaced.
     /// </summary>
-    public async Task<bool> SayAsync(
+    public async Task<bool> RecordAsync(
         Func<LastLeader, LastLeader> progress, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
     {
         if (_hold is not { } hold)
@@ -293,7 +287,7 @@ internal sealed partial class LeaderLease(
     {
         if (_hold is { } hold)
         {
-            hold.Yields = true;
+            hold.Yields = hold.HasSuccessor = true;
         }
     }
 
@@ -333,21 +327,21 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    private bool IsUnexpired(Hold hold) => time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
+    private bool IsUnexpired(HeldLease hold) => time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
 
-    private StoreOperation[] RecordsOf(Hold hold, IStoreLease lease) =>
+    private StoreOperation[] RecordsOf(HeldLease hold, IStoreLease lease) =>
     [
         new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
         new StoreOperation.Put(StoreKeys.LastLeader, hold.Progress.ToJson()),
         new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold)),
     ];
 
-    private string HeartbeatOf(Hold hold) => new LeaderHeartbeat(hold.Record.Term, timing.TimeToLive.TotalSeconds).ToJson();
+    private string HeartbeatOf(HeldLease hold) => new LeaderHeartbeat(hold.Record.Term, timing.TimeToLive.TotalSeconds).ToJson();
 
-    private TimeSpan LimitOf(Hold hold) => hold.IsGuarded ? timing.StopAfter : timing.TimeToLive;
+    private TimeSpan LimitOf(HeldLease hold) => hold.IsGuarded ? timing.StopAfter : timing.TimeToLive;
 
     /// <summary>The renewal loop: sends heartbeats, extends the watchdog's deadline, and reports in time when the lease is lost.</summary>
-    private async Task RenewAsync(Hold hold)
+    private async Task RenewAsync(HeldLease hold)
     {
         var armedFor = 0L;
         var ensuring = Task.CompletedTask;
@@ -382,7 +376,9 @@ internal sealed partial class LeaderLease(
                     }
 
                     await hold.CancelAsync();
-                    if (hold.IsGuarded)
+
+                    // A successor may hold the lease without this process knowing it. If it does not, the watchdog kills the server.
+                    if (hold.IsGuarded && !(hold.HasSuccessor && left <= TimeSpan.Zero))
                     {
                         OnLost?.Invoke(
                             hold.Record.Term,
@@ -394,7 +390,9 @@ internal sealed partial class LeaderLease(
                     return;
                 }
 
-                if (RequestConfirmation is not null && hold.IsGuarded && asking.IsCompleted && age > timing.TimeToLive / 2)
+                // Once promises replace the heartbeats they are as frequent, because they carry the leader's position.
+                var askAfter = provenAt == hold.ConfirmedAt ? timing.HeartbeatInterval : timing.TimeToLive / 2;
+                if (RequestConfirmation is not null && hold.IsGuarded && asking.IsCompleted && age > askAfter)
                 {
                     asking = AskAsync(hold, left);
                 }
@@ -410,10 +408,11 @@ internal sealed partial class LeaderLease(
                 var isRenewed = provenAt != armedFor;
                 lock (hold.Arming)
                 {
-                    if (isRenewed && hold.IsGuarded)
+                    // Also without a renewal: after a handoff, the previous process may have set the deadline of another lease length.
+                    if (hold.IsGuarded && (isRenewed || !hold.HasSuccessor))
                     {
                         armedFor = provenAt;
-                        guard.Arm(timing.KillAfter - age);
+                        guard.Arm(timing.KillAfter - time.GetElapsedTime(provenAt));
                     }
                 }
 
@@ -440,7 +439,7 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    private async Task SendHeartbeatAsync(Hold hold, long sentAt)
+    private async Task SendHeartbeatAsync(HeldLease hold, long sentAt)
     {
         try
         {
@@ -464,7 +463,7 @@ internal sealed partial class LeaderLease(
         }
     }
 
-    private async Task AskAsync(Hold hold, TimeSpan timeout)
+    private async Task AskAsync(HeldLease hold, TimeSpan timeout)
     {
         var askedAt = time.GetTimestamp();
         using var end = new TimeLimit(timeout, time, hold.Token);
@@ -472,8 +471,12 @@ internal sealed partial class LeaderLease(
         {
             if (await RequestConfirmation!(hold.Record, hold.IsStoreFull, end.Token))
             {
+                if (hold.ProvenAt != hold.ConfirmedAt)
+                {
+                    LogConfirmed(_node, time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);
+                }
+
                 hold.ConfirmedAt = askedAt;
-                LogVouched(_node, time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);
             }
         }
         catch (OperationCanceledException)
@@ -486,7 +489,7 @@ internal sealed partial class LeaderLease(
         2104, LogLevel.Warning,
         "{Node} cannot renew the leader lease in etcd (last renewal {AgeSeconds} s ago), but remains the leader because all other "
             + "agents confirmed it")]
-    private partial void LogVouched(string node, double ageSeconds);
+    private partial void LogConfirmed(string node, double ageSeconds);
 
     [LoggerMessage(2101, LogLevel.Information, "{Node} acquired the leader lease on timeline {Timeline} at etcd revision {Revision}")]
     private partial void LogTaken(string node, int timeline, long revision);
@@ -499,99 +502,4 @@ internal sealed partial class LeaderLease(
 
     [LoggerMessage(2103, LogLevel.Information, "{Node} released the leader lease: {Why}")]
     private partial void LogReleased(string node, string why);
-
-#pragma warning disable CA1001 // Other objects keep its token after it is gone.
-    private sealed class Hold(IStoreLease lease, LeaderRecord record, LastLeader begins, bool unguarded)
-#pragma warning restore CA1001
-    {
-        private readonly CancellationTokenSource _ended = new();
-        private readonly Lock _heartbeatSync = new();
-        private long _heartbeatAt = lease.RenewedAt;
-        private volatile bool _isStoreFull;
-        private volatile bool _isReplaced;
-        private volatile bool _yields;
-
-        public IStoreLease Lease { get; set; } = lease;
-
-        public CancellationToken Token => _ended.Token;
-
-        public LeaderRecord Record { get; set; } = record;
-
-        public LastLeader Progress { get; set; } = begins with { Term = record.Term, Unguarded = unguarded };
-
-        /// <summary>True if the server will be stopped in time when the lease is not renewed.</summary>
-        public bool IsGuarded { get; set; } = !unguarded;
-
-        /// <summary>Held while the watchdog is armed or disarmed, the etcd lease is replaced, or the term ends.</summary>
-        public Lock Arming { get; } = new();
-
-        /// <summary>
-        /// The mod revision of this node's last write of the leader key. Any other revision means that another node is the leader.
-        /// </summary>
-        public long WrittenAt { get; set; }
-
-        /// <summary>The timestamp from which the latest failsafe promise counts; long.MinValue if there was none.</summary>
-        public long ConfirmedAt { get; set; } = long.MinValue;
-
-        /// <summary>
-        /// When the latest heartbeat that etcd accepted was sent. The acquisition is the first heartbeat; it counts from the grant of the
-        /// lease, which was earlier.
-        /// </summary>
-        public long HeartbeatAt => Volatile.Read(ref _heartbeatAt);
-
-        /// <summary>True while etcd rejects writes because it is full.</summary>
-        public bool IsStoreFull
-        {
-            get => _isStoreFull;
-            set => _isStoreFull = value;
-        }
-
-        /// <summary>True once etcd has shown that another term is sending heartbeats.</summary>
-        public bool IsReplaced
-        {
-            get => _isReplaced;
-            set => _isReplaced = value;
-        }
-
-        /// <summary>
-        /// True while a new term is expected and is no reason to stop the server: the server is already stopped for an operation's target,
-        /// or this node's next agent is about to acquire the lease.
-        /// </summary>
-        public bool Yields
-        {
-            get => _yields;
-            set => _yields = value;
-        }
-
-        /// <summary>
-        /// For one lease length after this timestamp, no other node can be the leader. It is the older of the last renewal and the last
-        /// heartbeat, because etcd counts from renewals and the other nodes count from heartbeats.
-        /// </summary>
-        public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, HeartbeatAt), ConfirmedAt);
-
-        public Task RenewalLoop { get; set; } = Task.CompletedTask;
-
-        /// <summary>Records an accepted heartbeat. Responses may arrive in any order.</summary>
-        public void HeartbeatWritten(long sentAt)
-        {
-            lock (_heartbeatSync)
-            {
-                Volatile.Write(ref _heartbeatAt, Math.Max(_heartbeatAt, sentAt));
-            }
-        }
-
-        public Task CancelAsync()
-        {
-            lock (Arming)
-            {
-                return _ended.CancelAsync();
-            }
-        }
-
-        public async Task EndAsync()
-        {
-            await CancelAsync();
-            await RenewalLoop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
 }

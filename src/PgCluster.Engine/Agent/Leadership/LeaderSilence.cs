@@ -57,6 +57,9 @@ internal sealed class LeaderSilence(TimeProvider time)
     public TimeSpan? UntilSuspected(LeaderRecord leader, LastLeader? last, StoreEntry? heartbeat) =>
         Until(leader, last, heartbeat, static t => t.SuspectAfter);
 
+    public bool IsKilled(LeaderRecord leader, ClusterState state) =>
+        UntilKilled(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero;
+
     private TimeSpan? Until(LeaderRecord leader, LastLeader? last, StoreEntry? heartbeat, Func<LeaderTiming, TimeSpan> length)
     {
         // If the leader's watchdog is disarmed, nothing stops its server, so its silence proves nothing.

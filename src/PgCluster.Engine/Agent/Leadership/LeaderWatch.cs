@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Agent;
 /// Reacts to changes of the leader key and the primary key, as <see cref="NodeRule.OnNewLeader"/> decides. While clients wait for a
 /// failover, an agent without urgent work starts no extra round, so that it does not compete with the winner for etcd and the new primary.
 /// </summary>
-internal sealed class LeaderWatch(NodeContext node, NodeElection election)
+internal sealed class LeaderWatch(NodeContext node, NodeVoter voter)
 {
     private bool _hasLeaderLeft;
 
@@ -86,7 +86,7 @@ internal sealed class LeaderWatch(NodeContext node, NodeElection election)
     {
         // Read the key again. The event may be late, and this node may have voted to replace that leader since.
         if (await node.Store.GetLeaderAsync(cancellationToken) is not { } leader
-            || leader.Node == node.Self.Name || leader.Term == election.VotedAgainst)
+            || leader.Node == node.Self.Name || leader.Term == voter.VotedAgainst)
         {
             return false;
         }

@@ -69,7 +69,7 @@ internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant
     {
         try
         {
-            var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+            var state = await node.ReadStateAsync(cancellationToken);
             if (state is not { StandbyLease: { } lease, LastLeader: { Unguarded: false } lost, IsSuspended: false }
                 || lease.Grants.GetValueOrDefault(node.Self.Name) != own.Id || node.Config.Failover.Mode != FailoverMode.Automatic
                 || node.Records.IsOutdated)

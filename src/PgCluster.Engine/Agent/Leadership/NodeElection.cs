@@ -1,20 +1,17 @@
-using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
-/// <summary>Holds this node's elections, and casts its vote in the elections of every node.</summary>
-internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
+/// <summary>Holds this node's elections.</summary>
+internal sealed class NodeElection(NodeContext node, NodeVoter voter)
 {
     // The winner needs time to acquire the lease, and repeated vote requests would only delay it.
     private static readonly TimeSpan ElectionInterval = TimeSpan.FromMilliseconds(500);
 
     // The lost term for which the history already records that no standby can be promoted.
     private string? _reportedTerm;
-
-    /// <summary>The term of the silent leader whose key still existed at this node's last vote.</summary>
-    public string? VotedAgainst { get; private set; }
+    private string? _loggedVerdict;
 
     /// <summary>Waits for this node's turn. Returns the ballot; null when no election may be held.</summary>
     public async Task<ElectionBallot?> OpenAsync(ClusterState state, CancellationToken cancellationToken)
@@ -22,10 +19,10 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         if (ElectionDelay.WaitOf(node.Self.Name, node.LastLeaderReport?.Postgres) is { Ticks: > 0 } wait)
         {
             await Task.Delay(wait, node.Time, cancellationToken);
-            state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+            state = await node.ReadStateAsync(cancellationToken);
         }
 
-        var hasLeader = state.Leader is { } leader && !IsKilled(leader, state);
+        var hasLeader = state.Leader is { } leader && !node.Silence.IsKilled(leader, state);
         return hasLeader || state.IsSuspended || state.LastLeader?.MayBeReplacedBy(node.Self.Name) != true
             ? null
             : new ElectionBallot(state) { Holder = node.Self.Name, RecordsAreOutdated = node.Records.IsOutdated };
@@ -35,15 +32,20 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
     public async Task<bool> WinsAsync(ElectionBallot ballot, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)
     {
         var verdict = await ballot.VoteAsync(
-            node.Config, (voter, token) => voter.Name == node.Self.Name ? VoteAsync(token) : node.Peers.Node(voter.Name).VoteAsync(token),
+            node.Config, (n, token) => n.Name == node.Self.Name ? voter.VoteAsync(token) : node.Peers.Node(n.Name).VoteAsync(token),
             null, node.IsHealthy, node.Time, cancellationToken);
         if (verdict.Winner != node.Self.Name)
         {
             var candidates = string.Join("; ", verdict.Candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"));
-            NodeLog.Election(node.Logger, verdict.Winner ?? "none", verdict.Evidence, candidates);
+            var summary = $"{ballot.LastLeader!.Term} {verdict.Evidence} {candidates}";
+            if (Interlocked.Exchange(ref _loggedVerdict, summary) != summary)
+            {
+                NodeLog.Election(node.Logger, verdict.Winner ?? "none", verdict.Evidence, candidates);
+            }
+
             if (verdict.Winner is null)
             {
-                await ReportNoWinnerAsync(ballot.LastLeader!, verdict, began, cancellationToken);
+                await ReportNoWinnerAsync(ballot.LastLeader, verdict, began, cancellationToken);
             }
 
             await Task.Delay(ElectionInterval, node.Time, cancellationToken);
@@ -60,72 +62,55 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         return true;
     }
 
-    /// <summary>
-    /// Waits until a silent leader's lease has expired. Returns the leader key that the winner's transaction must find; null if it must be
-    /// absent.
-    /// </summary>
-    public async Task<StoreEntry?> UntilLeaseIsOverAsync(ElectionBallot ballot, CancellationToken cancellationToken)
+    /// <summary>Waits until a silent leader's lease is over. Returns true if etcd has deleted its key meanwhile.</summary>
+    public async Task<bool> UntilLeaseIsOverAsync(ElectionBallot ballot, CancellationToken cancellationToken)
     {
-        if (ballot.State.Leader is not { } silent
-            || node.Silence.UntilExpired(silent, ballot.LastLeader, ballot.State.Heartbeat) is not { } left)
+        if (ballot.State.Leader is not { } silent)
         {
-            return ballot.State[StoreKeys.Leader];
+            return false;
         }
 
-        // etcd may expire the lease during the wait, which is equally valid.
-        await Task.Delay(left, node.Time, cancellationToken);
-        return await node.Store.GetAsync(StoreKeys.Leader, cancellationToken) is null ? null : ballot.State[StoreKeys.Leader];
+        // A timer can fire early. The time stops decreasing when the leader sends another heartbeat.
+        var before = TimeSpan.MaxValue;
+        while (node.Silence.UntilExpired(silent, ballot.LastLeader, ballot.State.Heartbeat) is { Ticks: > 0 } left && left < before)
+        {
+            await Task.Delay((before = left) + TimeSpan.FromMilliseconds(1), node.Time, cancellationToken);
+        }
+
+        return await node.Store.GetAsync(StoreKeys.Leader, cancellationToken) is null;
     }
 
-    /// <summary>See <see cref="INodeAgent.VoteAsync"/>.</summary>
-    public async Task<NodeReport> VoteAsync(CancellationToken cancellationToken)
+    /// <summary>Holds the election of a forced failover, whose winner is this node, and adds its findings. Call it with the gate.</summary>
+    public async Task<LeaseRequest> CollectForcedVotesAsync(LeaseRequest request, CancellationToken cancellationToken)
     {
-        using var gate = await node.EnterAsync(cancellationToken);
-        var job = node.Jobs.Current;
-        var probe = node.Server.ProbeAsync(cancellationToken);
-        var read = ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
-        await Task.WhenAll(probe, read);
-        var (status, state) = (await probe, await read);
-        node.ThrowIfReplaced(state.Restore, status);
-
-        // Read etcd again: the leader may have sent heartbeats during a slow probe.
-        if (state[StoreKeys.Leader] is not null
-            && (state.Leader is not { } leader
-                || !IsKilled(leader, await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken))))
+        // This node votes first, so that no other standby is detached from a primary that this one still reaches.
+        var own = await voter.VoteWithGateAsync(cancellationToken);
+        using var limit = new TimeLimit(node.Config.Failover.HealthCheckTimeout, node.Time, cancellationToken);
+        string? sighting = null;
+        (string Name, NodeReport? Vote)[] votes = [(node.Self.Name, own), .. await Task.WhenAll(node.Others.Select(AskAsync))];
+        var state = request.State;
+        var quorum = new CommitQuorum(state.Synchronous, state.LastLeader, [.. votes.Select(v => (v.Name, v.Vote?.Postgres))])
         {
-            throw Refusal($"cannot vote while {state.Leader?.Node ?? "a node"} holds the leader lease");
-        }
+            RecordsAreOutdated = votes.Any(v => v.Vote?.RecordsAreOutdated == true),
+        };
+        return request with { Server = own.Postgres, LastLeaderSighting = sighting, MissingWal = quorum.Judge(node.Self.Name).Risk };
 
-        if (status is { Role: NodeRole.Standby, State: NodeState.Running } && state.LastLeader is { MayStillRun: true } last)
+        async Task<(string, NodeReport?)> AskAsync(string name)
         {
-            throw Refusal(
-                $"cannot vote while this standby is still streaming: {last.Node} may still be the primary, "
-                + "because its software watchdog was disarmed");
-        }
+            try
+            {
+                return (name, await node.Peers.Node(name).VoteAsync(limit.Token));
+            }
+            catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+            {
+                if (e is PgClusterException { Reason: Reason.OldPrimaryStillRunning })
+                {
+                    sighting = e.Message;
+                }
 
-        failsafe.EndIfLeaderHasLeft(state);
-        failsafe.BeginVote();
-        VotedAgainst = state.Leader?.Term;
-        if (job is not null && !job.Info.OnlyStarts())
-        {
-            // A stopped former primary counts as a vote, so no job may connect it to the lost leader afterwards.
-            _ = node.Jobs.CancelAsync(job, new JobCancellation("the cluster has no leader, and this node must vote in an election"));
-            await node.Jobs.UntilEndedAsync(job, new LeaderTiming(node.Config.Leader.Ttl).CleanStopTimeout, cancellationToken);
-            status = await node.Server.ProbeAsync(cancellationToken);
+                return (name, null);
+            }
         }
-
-        node.ThrowIfUnmanaged(status);
-        if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
-        {
-            // A standby that ignores the reload is restarted. If that fails, a later round must start it.
-            node.Intend(i => i.Stop());
-            await node.Server.Replication.DetachFromUpstreamAsync(cancellationToken);
-            node.Intend(i => i.Started());
-            status = await node.Server.ProbeAsync(cancellationToken);
-        }
-
-        node.Status = status;
-        return node.Describe(status);
     }
 
     /// <summary>
@@ -141,12 +126,6 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
             await ReportNoWinnerAsync(lost, verdict, began, cancellationToken);
         }
     }
-
-    private PgClusterException Refusal(string why) => new(Reason.PlanStale, why) { Target = node.Self.Name };
-
-    /// <summary>True if the leader has been silent for so long that its watchdog has killed its server.</summary>
-    private bool IsKilled(LeaderRecord leader, ClusterState state) =>
-        node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero;
 
     /// <summary>
     /// Records once per lost term that no standby can be promoted. The first elections are not reported, because other nodes may not have

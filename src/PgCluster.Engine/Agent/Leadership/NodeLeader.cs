@@ -5,7 +5,8 @@ namespace PgCluster.Engine.Agent;
 
 /// <summary>Acquires the leader lease for a server that is or was the primary, and writes the leader's records to etcd.</summary>
 internal sealed class NodeLeader(
-    NodeContext node, SynchronousStandbyLoop synchronous, PrimaryStartCheck startCheck, NodeStepDown stepDown, ServerStart start)
+    NodeContext node, LeaseAcquisition acquisition, SynchronousStandbyLoop synchronous, PrimaryStartCheck startCheck, NodeStepDown stepDown,
+    ServerStart start)
 {
     /// <summary>
     /// The server's status and synchronous policy when it last served clients; null before that. They decide how a crash is handled.
@@ -18,51 +19,32 @@ internal sealed class NodeLeader(
     /// </summary>
     public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var ballot = await ElectionBallot.ReadAsync(node.Store, node.Config, cancellationToken);
-
-        // Check again: a node that became the leader since the round's read may have WAL that this server lacks.
-        var now = new NodeSituation(node.Self.Name, status)
+        var state = await node.ReadStateAsync(cancellationToken);
+        var request = new LeaseRequest(node.Self.Name, LeaseClaim.Resumption, status, state) { MissingWal = null };
+        if (status is { Role: NodeRole.Primary, PostmasterPid: 0 } && LeaseAdmission.Decide(request).Refusal is null)
         {
-            Cluster = ballot.State.Cluster,
-            Restore = ballot.State.Restore,
-            Leader = ballot.State.Leader,
-            LastLeader = ballot.LastLeader,
-            Decision = ballot.State.Operation
-        };
-        if (now.IsForeign || now.IsReplaced || now.IsSuperseded || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
-            && await startCheck.CompareWithStoreAsync(status, ballot.LastLeader, cancellationToken) is not null))
+            // An objection alerts the operator, so the WAL is compared only if nothing else prevents the start.
+            request = request with { MissingWal = await startCheck.CompareWithStoreAsync(status, state.LastLeader, cancellationToken) };
+        }
+
+        if (await acquisition.AdmitAsync(request, cancellationToken) is not { Refusal: null } admission)
         {
             return false;
         }
 
-        if (node.Lease.CanReattach(ballot.LastLeader))
+        if (node.Lease.CanReattach(state.LastLeader))
         {
-            return await node.Lease.ReattachAsync(ballot.State[StoreKeys.Leader], ballot.Unchanged, cancellationToken);
+            return await node.Lease.ReattachAsync(admission, cancellationToken);
         }
 
         // Record the policy in the same transaction. If the leader died before its first update, no standby could be elected.
-        var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary
-            ? synchronous.Look(status, ballot.State.Synchronous, isFailingOver: false).Record
+        var policy = status is { Role: NodeRole.Primary, State: NodeState.Running }
+            ? synchronous.Decide(status, state.Synchronous, isFailingOver: false).Record
             : null;
-        return await node.Lease.TakeAsync(
-            ballot.State[StoreKeys.Leader], LastLeader.Resumed(node.Self.Name, status.Timeline, status.Lsn, ballot.LastLeader),
-            ballot.Unchanged,
-            [
-                .. Identify(ballot.State.Cluster, status),
-                .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]
-            ],
-            early: null, cancellationToken);
+        return await acquisition.TakeAsync(
+            admission, LastLeader.Resumed(node.Self.Name, status.Timeline, status.Lsn, state.LastLeader), Record(policy), early: null,
+            cancellationToken);
     }
-
-    /// <summary>The write that records the server's system identifier as the cluster's, if none is recorded yet.</summary>
-    public IReadOnlyList<StoreOperation> Identify(ClusterIdentity? known, PostgresStatus status) =>
-        known is null && status.SystemIdentifier is { } system
-            ? [
-                new StoreOperation.Put(
-                    StoreKeys.Cluster,
-                    new ClusterIdentity(system, node.Config.Name, node.Time.GetUtcNow(), $"agent of {node.Self.Name}").ToJson())
-            ]
-            : [];
 
     /// <summary>
     /// Acquires the lease for a server that is already running as a primary. If the watchdog cannot be started, the server is stopped,
@@ -100,50 +82,44 @@ internal sealed class NodeLeader(
     }
 
     /// <summary>
-    /// Publishes this node as the primary outside an operation. The decision key must be unchanged, so that a primary that is being
-    /// replaced cannot overwrite its successor's address.
+    /// Publishes this node as the primary, and returns the revision. The node's report is part of the write, so that standbys that see the
+    /// address also see a primary. It requires the lease, so that a node that has stalled cannot overwrite its successor's address.
     /// </summary>
-    public async Task PublishAsync(PostgresStatus status, CancellationToken cancellationToken)
+    /// <param name="operations">Additional writes of the transaction.</param>
+    public async Task<long> PublishAsync(PostgresStatus status, StoreOperation[] operations, CancellationToken cancellationToken)
     {
-        var entry = await node.Store.GetAsync(StoreKeys.Operation, cancellationToken);
-        var commit = await node.Store.CommitAsync(
-            [StoreCondition.Unchanged(StoreKeys.Operation, entry)],
-            [
-                new StoreOperation.Put(node.Keys.Primary, node.Address),
-                node.Report.Put(node.Describe(status)),
-            ],
-            cancellationToken);
-        if (!commit.Succeeded)
+        operations = [new StoreOperation.Put(node.Keys.Primary, node.Address), node.Report.Put(node.Describe(status)), .. operations];
+        if (node.Lease.Holding is not { } holding
+            || await node.Store.CommitAsync([holding], operations, cancellationToken) is not { Succeeded: true } commit)
         {
-            throw new PgClusterException(
-                Reason.PlanStale, "could not publish the primary's address in etcd because an operation has just started; retrying");
+            throw new PgClusterException(Reason.NoPrimary, $"{node.Self.Name} lost the leader lease before it could publish its address");
         }
 
         NodeLog.Published(node.Logger, node.Address, commit.Revision);
+        return commit.Revision;
     }
 
     /// <summary>
     /// Writes the leader's records in each round: its WAL position, and the synchronous policies under which a commit may have been
     /// acknowledged.
     /// </summary>
-    /// <param name="recorded">The recorded policies, as this round has read them.</param>
     public async Task RecordProgressAsync(
-        PostgresStatus status, SynchronousPolicyRecord? recorded, bool isFailingOver, CancellationToken cancellationToken)
+        PostgresStatus status, ClusterState state, bool isFailingOver, CancellationToken cancellationToken)
     {
-        LastServing = (status, recorded);
+        LastServing = (status, state.Synchronous);
         node.Records.NoteServing();
-        var step = synchronous.Look(status, recorded, isFailingOver);
-        StoreOperation[] operations =
-        [
-            .. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(),
-            .. Identify(node.Cluster, status)
-        ];
-        if (!await node.Lease.SayAsync(recorded => Progress(recorded, status), operations, cancellationToken)
+        var step = synchronous.Decide(status, state.Synchronous, isFailingOver);
+        if (!await node.Lease.RecordAsync(recorded => Progress(recorded, status), Record(step.Record), cancellationToken)
             || await synchronous.EnforceAsync(step, cancellationToken))
         {
             node.Wake();
         }
+
+        await acquisition.UpdateRecordAsync(state, status, cancellationToken);
     }
+
+    private static StoreOperation[] Record(SynchronousPolicyRecord? policy) =>
+        policy is null ? [] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())];
 
     private LastLeader Progress(LastLeader recorded, PostgresStatus status) => recorded with
     {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -6,19 +5,23 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>Acquires the leader lease for a standby and promotes it, in an automatic or a planned failover.</summary>
-internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeStepDown stepDown, SynchronousStandbyLoop synchronous)
+internal sealed class NodePromotion(
+    NodeContext node, LeaseAcquisition acquisition, NodeLeader leader, NodeElection election, NodeStepDown stepDown,
+    SynchronousStandbyLoop synchronous)
 {
-    /// <summary>
-    /// Acquires the lease for the winner of an election. Returns false if etcd has changed or the server is not a standby.
-    /// </summary>
-    /// <param name="leaderKey">The leader key that the transaction must find; null if it must be absent.</param>
+    /// <summary>Acquires the lease for the winner of an election. Returns false if it is not admitted, or etcd has changed.</summary>
     public async Task<bool> TakeLeaseAsElectedAsync(
-        ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus standby, EarlyLease lease,
-        CancellationToken cancellationToken) =>
-        CommitQuorum.IsStandby(standby) && await TakeLeaseAsync(
-            ballot, leaderKey, decided with { Timeline = LastLeader.NextTimeline(standby.Timeline, ballot.LastLeader) }, standby,
-            WalPosition.Of(standby),
-            ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken);
+        ElectionBallot ballot, bool leaderKeyHasExpired, OperationDecision decided, PostgresStatus standby, EarlyLease lease,
+        CancellationToken cancellationToken)
+    {
+        var request = new LeaseRequest(node.Self.Name, LeaseClaim.Election, standby, ballot.State)
+        {
+            LeaderKeyHasExpired = leaderKeyHasExpired,
+            MissingWal = ballot.Verdict is { Source: null } verdict && verdict.Winner == node.Self.Name ? null : "it was not elected",
+        };
+        return await acquisition.AdmitAsync(request, cancellationToken) is { Refusal: null } admission
+            && await TakeLeaseAsync(admission, ballot.Voters, decided, lease, cancellationToken);
+    }
 
     /// <summary>Promotes a standby that the leader key already names. Returns false if the lease could not be reacquired.</summary>
     public async Task<bool> FinishAsync(NodeSituation situation, CancellationToken cancellationToken)
@@ -46,85 +49,60 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
     }
 
     /// <summary>
-    /// Decides a running operation in favor of this node and acquires the lease, in one transaction. After that, only a failure of this
-    /// server can prevent the promotion, even if the caller dies.
+    /// Promotes the target of an operation. One transaction decides the operation and acquires the lease. After that, only a failure of
+    /// this server can prevent the promotion, even if the caller dies.
     /// </summary>
-    public async Task<OperationDecision> DecideForSelfAsync(
-        OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
+    public async Task<Promotion> PromoteForAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        var lease = node.Lease.RequestEarly(cancellationToken);
-        await using var unclaimed = lease;
-
-        // Probe again: the caller's probe may predate the old primary's last WAL, and the fork position is recorded in etcd.
-        var probe = node.Server.ProbeAsync(cancellationToken);
-        var read = ElectionBallot.ReadAsync(node.Store, node.Config, cancellationToken);
-        await Task.WhenAll(probe, read);
-        var (current, ballot) = (await probe, await read);
-        if (ballot.State.Operation is not { } running || running.Id != operation.Id)
+        using var gate = await node.Jobs.EnterIdleAsync(cancellationToken);
+        await using var lease = node.Lease.RequestEarly(cancellationToken);
+        var (server, state) = await node.ProbeAndReadAsync(cancellationToken);
+        node.ThrowIfUnmanaged(server);
+        if (state.Operation is { State: DecisionState.Promoted } repeated && node.Lease.IsHeld
+            && (repeated.Id, repeated.Target) == (operation.Id, node.Self.Name))
         {
-            throw new PgClusterException(
-                Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current operation") { Target = node.Self.Name };
+            return await PromoteAndPublishAsync(repeated, server);
         }
 
-        if (running.State == DecisionState.Promoted && running.Target == node.Self.Name && node.Lease.IsHeld)
+        // The step "prove" of a planned failover has verified the WAL. In a forced one, the votes replace this value.
+        var claim = state.Leader?.YieldsTo == operation.Id ? LeaseClaim.Transfer : LeaseClaim.Force;
+        var request = new LeaseRequest(node.Self.Name, claim, server, state)
         {
-            return running;
+            Operation = (operation.Id, new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision)),
+            MissingWal = null,
+        };
+        var admission = await acquisition.AdmitAsync(request, cancellationToken);
+        if (claim == LeaseClaim.Force && admission.Refusal is null)
+        {
+            admission = await acquisition.AdmitAsync(await election.CollectForcedVotesAsync(request, cancellationToken), cancellationToken);
         }
 
-        if (running.State != DecisionState.Running || running.Target != node.Self.Name)
-        {
-            throw new PgClusterException(
-                Reason.PlanStale,
-                $"cannot promote {node.Self.Name}: operation {operation.Id} has state {running.State} and target {running.Target}")
-            {
-                Target = node.Self.Name
-            };
-        }
-
-        // A leader that did not stop for this operation may still be accepting writes.
-        if (ballot.State.Leader is { } other && other.Node != node.Self.Name && other.YieldsTo != operation.Id)
-        {
-            throw new PgClusterException(
-                Reason.PlanStale,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{other.Node} still holds the leader lease, which expires {node.Config.Leader.Ttl.TotalSeconds:0.###} s after "
-                        + $"its last renewal"))
-            {
-                Target = other.Node
-            };
-        }
-
-        var decided =
-            running with { State = DecisionState.Promoted, Timeline = LastLeader.NextTimeline(before.Timeline, ballot.LastLeader) };
-        return await TakeLeaseAsync(
-            ballot, ballot.State[StoreKeys.Leader], decided, before, CommitQuorum.IsStandby(current) ? WalPosition.Of(current) : null,
-            new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken)
-            ? decided
+        var decided = admission.Refusal is { } refusal ? throw refusal : state.Operation! with { State = DecisionState.Promoted };
+        return await TakeLeaseAsync(admission, null, decided, lease, cancellationToken)
+            ? await PromoteAndPublishAsync(decided, admission.Request.Server)
             : throw new PgClusterException(
                 Reason.LockLost, $"cannot promote {node.Self.Name}: operation {operation.Id} no longer holds the cluster lock");
     }
 
-    /// <summary>Acquires the lease for a server that is about to be promoted.</summary>
-    /// <param name="fork">Where the server's WAL ends; null when that is unknown.</param>
+    /// <param name="voters">See <see cref="ElectionBallot.Voters"/>.</param>
     private async Task<bool> TakeLeaseAsync(
-        ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus before, WalPosition? fork,
-        StoreCondition condition,
-        EarlyLease lease, CancellationToken cancellationToken)
+        LeaseAdmission admission, IReadOnlyList<string>? voters, OperationDecision decided, EarlyLease lease,
+        CancellationToken cancellationToken)
     {
         // The server is running, even if its start job was cancelled. From now on, an exit is a crash.
         node.Intend(i => i.Started());
+        var (name, _, standby, state) = admission.Request;
+        var timeline = LastLeader.NextTimeline(standby.Timeline, state.LastLeader);
 
         // Keep the earlier policies recorded for standbys that have not reached the fork position yet.
-        var own = await synchronous.PrepareAsync(before, ballot, cancellationToken);
-        var earlier = ballot.State.Synchronous ?? SynchronousList.None.Of(ballot.LastLeader?.Node ?? "", 0);
-        var policy = own.Of(node.Self.Name, decided.Timeline).Before(fork is null ? earlier : earlier.EndedAt(fork));
-        return await node.Lease.TakeAsync(
-            leaderKey, LastLeader.Promoted(node.Self.Name, decided.Timeline, fork?.Lsn ?? before.Lsn, ballot.LastLeader),
-            [.. ballot.Unchanged, condition],
+        var own = await synchronous.PrepareAsync(standby, state, voters, cancellationToken);
+        var earlier = state.Synchronous ?? SynchronousList.None.Of(state.LastLeader?.Node ?? "", 0);
+        var policy = own.Of(name, timeline).Before(earlier.EndedAt(WalPosition.Of(standby)));
+        return await acquisition.TakeAsync(
+            admission, LastLeader.Promoted(name, timeline, standby.Lsn, state.LastLeader),
             [
-                new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()),
-                new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. leader.Identify(ballot.State.Cluster, before)
+                new StoreOperation.Put(StoreKeys.Operation, (decided with { Timeline = timeline }).ToJson()),
+                new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()),
             ],
             lease, cancellationToken);
     }
@@ -150,8 +128,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
 
         var promoted = node.Time.GetElapsedTime(began);
 
-        // Clients are waiting, so publish in one write and without another probe. The node's report is part of that write, so that standbys
-        // that see the key also see that the node is a primary.
+        // Clients are waiting, so publish in one write and without another probe.
         var now = node.Status = before with
         {
             Role = NodeRole.Primary,
@@ -160,18 +137,11 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
             ReplayLsn = null,
             UpstreamAddress = null
         };
-        var published = await node.Store.CommitAsync(
-            [],
-            [
-                new StoreOperation.Put(node.Keys.Primary, node.Address),
-                node.Report.Put(node.Describe(now)),
-                new StoreOperation.Put(StoreKeys.Operation, (decided with { Timeline = timeline }).ToJson()),
-            ],
-            CancellationToken.None);
-        NodeLog.Published(node.Logger, node.Address, published.Revision);
+        var revision = await leader.PublishAsync(
+            now, [new StoreOperation.Put(StoreKeys.Operation, (decided with { Timeline = timeline }).ToJson())], CancellationToken.None);
         NodeLog.Promoted(node.Logger, decided.Id, timeline, promoted.TotalMilliseconds);
         return new Promotion(
-            timeline, node.Address, published.Revision, promoted.TotalMilliseconds,
+            timeline, node.Address, revision, promoted.TotalMilliseconds,
             (node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
     }
 }

@@ -22,7 +22,8 @@ internal sealed class NodeStepDown(NodeContext node)
     public Task RunAsync(string why) => StopAndReleaseAsync(why, null, node.Jobs.CancelAsync(why));
 
     /// <summary>Like <see cref="RunAsync"/>, for use inside a job, which cannot wait for its own cancellation.</summary>
-    public Task RunInJobAsync(string why) => StopAndReleaseAsync(why, null, Task.CompletedTask);
+    /// <param name="isRepeat">True if the history already has an entry for this series of failures.</param>
+    public Task RunInJobAsync(string why, bool isRepeat) => StopAndReleaseAsync(why, null, Task.CompletedTask, isRepeat);
 
     /// <summary>Steps down when the server has crashed or must not start.</summary>
     public async Task KillAndReleaseAsync(string why, CancellationToken cancellationToken)
@@ -30,7 +31,7 @@ internal sealed class NodeStepDown(NodeContext node)
         // Backends outlive their postmaster briefly, and can still commit.
         await KillAsync();
         await node.MarkDeposedAsync();
-        node.LeaderlessSince = node.Time.GetTimestamp();
+        node.NoteLeaseReleased();
         await node.Lease.ReleaseAsync(why, cancellationToken);
     }
 
@@ -44,7 +45,7 @@ internal sealed class NodeStepDown(NodeContext node)
         await node.Lease.ReleaseAsync(why, CancellationToken.None);
     }
 
-    private async Task StopAndReleaseAsync(string why, string? term, Task jobEnded)
+    private async Task StopAndReleaseAsync(string why, string? term, Task jobEnded, bool isRepeat = false)
     {
         NodeLog.SteppingDown(node.Logger, why);
         node.Intend(i => i.Stop());
@@ -62,9 +63,13 @@ internal sealed class NodeStepDown(NodeContext node)
             how = "killed because it did not stop in time";
         }
 
-        var name = node.Self.Name;
-        node.History.Add(
-            node.History.Describe(OperationKinds.StepDown, $"{why}; PostgreSQL on {name} was {how}", began) with { OldPrimary = name });
+        if (!isRepeat)
+        {
+            var name = node.Self.Name;
+            node.History.Add(
+                node.History.Describe(OperationKinds.StepDown, $"{why}; PostgreSQL on {name} was {how}", began) with { OldPrimary = name });
+        }
+
         try
         {
             if (term is null || node.Lease.Term == term)

@@ -81,8 +81,9 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
             return _logged = null;
         }
 
-        var why = node.LastFailure = $"{node.Self.Name} cannot start as the primary because {objection}; "
+        var why = $"{node.Self.Name} cannot start as the primary because {objection}; "
             + "it will rejoin as a standby when another node is elected; if none is, run Invoke-PgFailover -Force";
+        node.Rejoin.Fail(why);
         if (Interlocked.Exchange(ref _logged, objection) != objection)
         {
             NodeLog.StartRefused(node.Logger, why);

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
@@ -24,7 +23,7 @@ internal sealed class ReadOnlyFallback(NodeContext node, NodeStepDown stepDown)
         }
 
         var others = await Task.WhenAll(
-            node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(n => AskAsync(n.Name, cancellationToken)));
+            node.Others.Select(name => node.FindServerAsync(name, node.Config.Failover.HealthCheckTimeout, cancellationToken)));
         var isCurrent = ReadOnlyRule.IsCurrent(server, others);
         if (isCurrent && server.PostmasterPid == 0 && !_hasStarted)
         {
@@ -36,19 +35,6 @@ internal sealed class ReadOnlyFallback(NodeContext node, NodeStepDown stepDown)
         {
             _hasStarted = false;
             await stepDown.RunAsync("another node may have been promoted, so reads could return outdated data");
-        }
-    }
-
-    private async Task<PostgresStatus?> AskAsync(string name, CancellationToken cancellationToken)
-    {
-        using var limit = new TimeLimit(node.Config.Failover.HealthCheckTimeout, node.Time, cancellationToken);
-        try
-        {
-            return (await node.Peers.Node(name).GetStatusAsync(limit.Token)).Postgres;
-        }
-        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
-        {
-            return null;
         }
     }
 }

@@ -29,8 +29,6 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     private long _handoffAt = long.MinValue;
     private volatile bool _isRetired;
 
-    private IEnumerable<string> Others => node.Config.Nodes.Select(n => n.Name).Where(name => name != node.Self.Name);
-
     private bool AwaitsHandoff => _handoffAt != long.MinValue && node.Time.GetElapsedTime(_handoffAt) < node.Config.Leader.Ttl;
 
     // The standbys use the lease only for a failover that loses no commit.
@@ -123,7 +121,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     private void Renew(CancellationToken cancellationToken)
     {
-        foreach (var name in Others.Where(name => _requests.GetValueOrDefault(name)?.IsCompleted != false))
+        foreach (var name in node.Others.Where(name => _requests.GetValueOrDefault(name)?.IsCompleted != false))
         {
             _requests[name] = RenewAsync(name, cancellationToken);
         }

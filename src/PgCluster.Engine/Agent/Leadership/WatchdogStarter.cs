@@ -15,20 +15,28 @@ internal sealed class WatchdogStarter(ISoftwareWatchdog guard, ILogger logger)
     /// <summary>The latest attempt to start the watchdog.</summary>
     public Task Ensuring { get; private set; } = Task.CompletedTask;
 
-    /// <summary>Starts the watchdog if necessary, unless an attempt is in progress. Returns immediately.</summary>
-    public void Ensure(CancellationToken cancellationToken)
+    /// <summary>Updates <see cref="Obstacle"/> in the background, unless an attempt is in progress.</summary>
+    public void Ensure(int postmaster, CancellationToken cancellationToken) =>
+        Ensuring = Ensuring.IsCompleted ? EnsureAsync(postmaster, cancellationToken) : Ensuring;
+
+    /// <summary>Starts the watchdog if necessary. Returns why it would not fence the postmaster (0 for none); null if it would.</summary>
+    public async Task<string?> FindFaultAsync(int postmaster, CancellationToken cancellationToken)
     {
-        if (Ensuring.IsCompleted)
+        try
         {
-            Ensuring = EnsureAsync(cancellationToken);
+            await guard.EnsureAsync(cancellationToken);
+            await (postmaster == 0 ? Task.CompletedTask : guard.ConfirmAsync(postmaster, cancellationToken));
+            return null;
+        }
+        catch (Exception e) when (e is not OperationCanceledException)
+        {
+            return e.Message;
         }
     }
 
-    private async Task EnsureAsync(CancellationToken cancellationToken)
+    private async Task EnsureAsync(int postmaster, CancellationToken cancellationToken)
     {
-        var ensured = guard.EnsureAsync(cancellationToken);
-        await ensured.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        var why = ensured.Exception?.InnerException?.Message;
+        var why = await FindFaultAsync(postmaster, cancellationToken);
         if (why is not null && why != Obstacle)
         {
             NodeLog.CannotLead(logger, why);

@@ -10,7 +10,7 @@ internal sealed class NodeRejoin(NodeContext node)
     private const int MaxFailedRepoints = 3;
     private static readonly TimeSpan BaseBackupRetryInterval = TimeSpan.FromHours(1);
 
-    private readonly RejoinBackoff _pause = new(node.Time);
+    private readonly StartBackoff _pause = new(node.Time);
     private readonly UpstreamWatch _upstreams = new(node.Self, node.Config, node.Time);
 
     // When a readable standby was last stopped for a base backup that then failed; 0 for never.
@@ -73,8 +73,8 @@ internal sealed class NodeRejoin(NodeContext node)
         var replacedTimeline = _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0;
         var plan = situation.IsReplaced
             ? RestoreRule.Reinitialize(inspected, options)
-            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.HasRewrittenWal);
-        (node.StrandedSince, node.InspectedTerm) = (0, situation.Leader.Term);
+            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal);
+        node.Rejoin.NoteInspected(situation.Leader.Term);
         if (plan.Method == RejoinMethod.Impossible)
         {
             ReportRepairNeeded(plan, situation.Leader, began);
@@ -110,21 +110,21 @@ internal sealed class NodeRejoin(NodeContext node)
                     Record(plan, outcome, situation.Leader, began);
                 }
             }
-            catch (PgClusterException e) when (e.Reason != Reason.PlanStale)
+            catch (PgClusterException e)
             {
                 _baseBackupFailedAt = serves ? node.Time.GetTimestamp() : _baseBackupFailedAt;
-                node.LastFailure = NodeContext.InOneLine(e.Message);
+                node.Rejoin.Fail(NodeContext.InOneLine(e.Message));
                 NodeLog.RejoinFailed(
                     node.Logger, leader.Name, plan.Method, _pause.Fail(term, plan.Method != RejoinMethod.Follow).TotalSeconds);
                 throw;
             }
             catch (OperationCanceledException) when (job.Cancellation is { ByOperator: true } cancellation)
             {
-                node.LastFailure = $"the {job.Info.Kind} was cancelled: {cancellation.Why}";
+                node.Rejoin.Fail($"the {job.Info.Kind} was cancelled: {cancellation.Why}");
                 NodeLog.RejoinFailed(node.Logger, leader.Name, plan.Method, _pause.Cancel(term).TotalSeconds);
                 throw;
             }
-        }, cancellationToken);
+        }, plan.Method == RejoinMethod.Follow ? cancellationToken : CancellationToken.None);
     }
 
     /// <summary>The input of <see cref="RejoinRule"/>, and the size of a base backup if the upstream reports it.</summary>
@@ -198,9 +198,7 @@ internal sealed class NodeRejoin(NodeContext node)
 
         var outcome = await ApplyPlanAsync(job, plan, leader, mayClone, cancellationToken);
         _pause.End();
-        node.LastFailure = null;
-        node.HasRewrittenWal = false;
-        node.StrandedSince = 0;
+        node.Rejoin.Reset();
         node.Jobs.NoteStarted(job);
         return outcome;
     }
@@ -270,7 +268,7 @@ internal sealed class NodeRejoin(NodeContext node)
     private void ReportRepairNeeded(RejoinPlan plan, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
     {
         NodeLog.NeedsRepair(node.Logger, leader.Node, plan.Why);
-        node.LastFailure = $"cannot replicate from {leader.Node}: {plan.Why}";
+        node.Rejoin.Fail($"cannot replicate from {leader.Node}: {plan.Why}");
         Record(plan, new RejoinOutcome(plan.Method, null), leader, began);
     }
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -10,21 +9,11 @@ namespace PgCluster.Engine.Agent;
 /// Applies <see cref="SynchronousPolicyRule"/> on the leader, one step per round, and chooses the initial synchronous_standby_names of a
 /// new leader.
 /// </summary>
-/// <param name="store">Receives the history entries.</param>
-/// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
-/// <param name="isSuspended">Whether a node is out of service.</param>
 /// <param name="isVoter">Whether a node is a synchronous candidate.</param>
-/// <param name="isCutOff">Whether most observers fail to reach this node.</param>
-internal sealed partial class SynchronousStandbyLoop(
-    NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy,
-    Func<string, bool> isSuspended,
-    Func<string, bool> isVoter, Func<bool> isCutOff, TimeProvider time, ILogger logger)
+internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<string, bool> isVoter, TimeProvider time, ILogger logger)
 {
-    private readonly NodeConfig _self = self;
-    private readonly ClusterConfig _config = config;
-    private readonly IPostgresServer _server = server;
-    private readonly Func<string, bool> _isVoter = isVoter;
-    private readonly StandbyWatch _standbys = new(self, config, isHealthy, isSuspended, isVoter, isCutOff, time);
+    private readonly NodeConfig _self = node.Self;
+    private readonly StandbyWatch _standbys = new(node.Self, node.Config, node.IsHealthy, node.IsSuspended, isVoter, node.IsCutOff, time);
     private (string Names, int Timeline, string? System) _seen;
     private long _seenAt;
     private bool _isAlone;
@@ -39,7 +28,7 @@ internal sealed partial class SynchronousStandbyLoop(
     /// <param name="server">The leader's server.</param>
     /// <param name="recorded">The recorded policy.</param>
     /// <param name="isFailingOver">See <see cref="SynchronousSituation.IsFailingOver"/>.</param>
-    public SynchronousStep Look(PostgresStatus server, SynchronousPolicyRecord? recorded, bool isFailingOver)
+    public SynchronousStep Decide(PostgresStatus server, SynchronousPolicyRecord? recorded, bool isFailingOver)
     {
         if (!_writing.IsCompleted)
         {
@@ -62,14 +51,14 @@ internal sealed partial class SynchronousStandbyLoop(
         {
             // Use the position of the following round, because this round's probe may predate the end of the wait.
             _aloneSince = _isAlone ? server.Lsn : null;
-            _isAlone = time.GetElapsedTime(_seenAt) >= _config.Agent.ProbeInterval;
+            _isAlone = time.GetElapsedTime(_seenAt) >= node.Config.Agent.ProbeInterval;
         }
 
         return SynchronousPolicyRule.Next(new SynchronousSituation(
-            _config.Synchronous, _self.Name, _self.FailureDomain, server, recorded, _aloneSince, _written == server.SynchronousStandbyNames,
-            _standbys.Look(server))
+            node.Config.Synchronous, _self.Name, _self.FailureDomain, server, recorded, _aloneSince,
+            _written == server.SynchronousStandbyNames, _standbys.Look(server))
         {
-            Places = _config.Roles.Voters - 1,
+            Places = node.Config.Roles.Voters - 1,
             IsFailingOver = isFailingOver,
         });
     }
@@ -92,7 +81,7 @@ internal sealed partial class SynchronousStandbyLoop(
             _writing = Task.Run(() => WriteAsync(list, step.Why, cancellationToken), CancellationToken.None);
             try
             {
-                await _writing.WaitAsync(_config.Health.FailoverTimeout / 2, time, cancellationToken);
+                await _writing.WaitAsync(node.Config.Health.FailoverTimeout / 2, time, cancellationToken);
             }
             catch (TimeoutException)
             {
@@ -109,12 +98,10 @@ internal sealed partial class SynchronousStandbyLoop(
     /// mode the standby keeps its own list if that is usable.
     /// </summary>
     /// <param name="before">The standby.</param>
-    /// <param name="ballot">
-    /// The ballot. After an election, the standbys that voted count as available; otherwise those that the observers do not report as
-    /// unhealthy.
-    /// </param>
+    /// <param name="voters">The standbys that are available; null for those that the observers do not report as unhealthy.</param>
     /// <param name="cancellationToken">Safe to cancel, because the list has no effect on a standby.</param>
-    public async Task<SynchronousList> PrepareAsync(PostgresStatus before, ElectionBallot ballot, CancellationToken cancellationToken)
+    public async Task<SynchronousList> PrepareAsync(
+        PostgresStatus before, ClusterState state, IReadOnlyList<string>? voters, CancellationToken cancellationToken)
     {
         if (!_writing.IsCompleted)
         {
@@ -122,17 +109,17 @@ internal sealed partial class SynchronousStandbyLoop(
         }
 
         var present = SynchronousList.Parse(before.SynchronousStandbyNames);
-        var own = Inherited(present, _config, _self, IsThere, ballot.State.Synchronous)
-            ?? First(present, _config, _self, IsThere, ballot.State.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
+        var own = Inherited(present, node.Config, _self, IsThere, state.Synchronous)
+            ?? First(present, node.Config, _self, IsThere, state.SuspendedNodes.ContainsKey, isVoter, state.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
-            await _server.Settings.SetSynchronousStandbysAsync(own.Text, cancellationToken);
+            await node.Server.Settings.SetSynchronousStandbysAsync(own.Text, cancellationToken);
             _written = own.Text;
         }
 
         return own;
 
-        bool IsThere(string node) => ballot.Voters?.Contains(node, StringComparer.Ordinal) ?? isHealthy(node) != false;
+        bool IsThere(string name) => voters?.Contains(name, StringComparer.Ordinal) ?? node.IsHealthy(name) != false;
     }
 
     /// <summary>
@@ -192,7 +179,7 @@ internal sealed partial class SynchronousStandbyLoop(
     private async Task WriteAsync(SynchronousList list, string why, CancellationToken cancellationToken)
     {
         var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
-        await _server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
+        await node.Server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
         _written = list.Text;
         if (list.Text != _seen.Names)
         {
@@ -203,7 +190,7 @@ internal sealed partial class SynchronousStandbyLoop(
     private async Task RecordAsync(
         SynchronousList list, string why, DateTimeOffset began, TimeSpan took, CancellationToken cancellationToken)
     {
-        var isShort = list.Count < _config.Synchronous.Standbys && _config.Synchronous.Mode == SynchronousMode.Availability;
+        var isShort = list.Count < node.Config.Synchronous.Standbys && node.Config.Synchronous.Mode == SynchronousMode.Availability;
         if (isShort)
         {
             LogShort(_self.Name, why);
@@ -217,7 +204,7 @@ internal sealed partial class SynchronousStandbyLoop(
         {
             Id = Guid.CreateVersion7(began).ToString("n"),
             Kind = OperationKinds.Synchronous,
-            Cluster = _config.Name,
+            Cluster = node.Config.Name,
             Outcome = OperationOutcome.Succeeded,
             OldPrimary = _self.Name,
             NewPrimary = _self.Name,
@@ -228,7 +215,7 @@ internal sealed partial class SynchronousStandbyLoop(
             DurationSeconds = took.TotalSeconds,
             Steps = [new StepReport(isShort ? "degrade" : "change", StepPhase.Run, _self.Name, 0, took.TotalSeconds, true, why)],
         };
-        await OperationHistory.AddAsync(store, report, cancellationToken);
+        await OperationHistory.AddAsync(node.Store, report, cancellationToken);
     }
 
     [LoggerMessage(2140, LogLevel.Warning, "{Node} has too few synchronous standbys: {Why}")]

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
 
@@ -27,6 +28,12 @@ internal sealed partial class LimitRestart(NodeContext node, ServerStart start, 
             return;
         }
 
+        // A standby whose replay is paused is of no use, and an operation may be waiting for it.
+        if (!server.ReplayPaused && !await CanBeSparedAsync(cancellationToken))
+        {
+            return;
+        }
+
         using var gate = await node.EnterAsync(cancellationToken);
         if (MayRestart() && node.Status is { Role: NodeRole.Standby } now && now.PostmasterPid == server.PostmasterPid)
         {
@@ -35,6 +42,25 @@ internal sealed partial class LimitRestart(NodeContext node, ServerStart start, 
             await FastShutdown.OrImmediateAsync(node, node.Config.Failover.MigrateTimeout);
             start.AsStandby(CancellationToken.None);
         }
+    }
+
+    /// <summary>True if no operation is running, and this node has claimed the turn to restart.</summary>
+    private async Task<bool> CanBeSparedAsync(CancellationToken cancellationToken)
+    {
+        var state = await node.ReadStateAsync([StoreKeys.RestartTurn], cancellationToken);
+        if (state.Lock is not null || state[StoreKeys.RestartTurn] is not null
+            || (await node.Store.GetReportsAsync(cancellationToken)).Any(r => r.Postgres.State == NodeState.Starting))
+        {
+            return false;
+        }
+
+        // The turn expires after the longest shutdown. The node's report then shows that its server is starting.
+        var lease = await node.Store.GrantLeaseAsync(node.Config.Failover.MigrateTimeout + CheckInterval, cancellationToken);
+        await lease.AbandonAsync();
+        var claim = await node.Store.CommitAsync(
+            [state.Unchanged(StoreKeys.RestartTurn), state.Unchanged(StoreKeys.Operation)],
+            [new StoreOperation.Put(StoreKeys.RestartTurn, node.Self.Name, lease)], cancellationToken);
+        return claim.Succeeded;
     }
 
     /// <summary>A standby is needed for the election while there is no leader.</summary>

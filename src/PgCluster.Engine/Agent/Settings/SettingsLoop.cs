@@ -54,7 +54,7 @@ internal sealed partial class SettingsLoop(NodeContext node, LimitRestart limits
             _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
             if (!_isManaged)
             {
-                node.Settings = null;
+                node.ReportSettings(null);
             }
             else if (node.Status is { Data: DataDirectoryState.Cluster, Restoring: false } && node.Jobs.Current?.Info.OnlyStarts() != false)
             {
@@ -90,7 +90,7 @@ internal sealed partial class SettingsLoop(NodeContext node, LimitRestart limits
             LogApplied(node.Logger, status.Revision);
         }
 
-        node.Settings = status;
+        node.ReportSettings(status);
     }
 
     [LoggerMessage(2400, LogLevel.Information, "The configuration files have revision {Revision} of the cluster's settings")]

@@ -130,10 +130,11 @@ internal sealed class SafetyMonitor(
     {
         // An agent that reports to etcd but does not answer this one is alive. Its report is too old for an election.
         NodeReport[] reports = [.. answers.UnionBy(stored, r => r.Name)];
-        var election = ballot is { State: { Leader: { } leader, IsSuspended: false } } && config.HoldsElections
+        var inForce = ClusterPolicy.Apply(ballot?.State.Policy, config);
+        var election = ballot is { State: { Leader: { } leader, IsSuspended: false } } && inForce.HoldsElections
             ? ballot.Rehearse(config, [.. answers.Where(r => r.Name != leader.Node)], _ => null)
             : null;
-        return new(config, reports)
+        return new(inForce, reports)
         {
             IsInitialized =
                 ballot is null ? _before?.IsInitialized ?? true : ballot.LastLeader is not null || ballot.State.Published is not null,

@@ -32,6 +32,7 @@ internal static class Checkup
     [
         .. Store(facts.View.Store),
         .. Agents(facts.View),
+        .. AgentCheckup.Run(facts.View),
         .. Primary(facts),
         .. ArchiveChecks.Run(facts.View, facts.Config.Failover),
         .. Standbys(facts.View),
@@ -367,7 +368,7 @@ internal static class Checkup
             yield return new("RecoveryTarget", CheckStatus.Passed, "no server has a recovery target left over from a restore");
         }
 
-        if (asked.Length > 0)
+        if (cannot.Length > 0 || (asked.Length > 0 && !answering.Any(n => n.Inspection?.ReadOnlyFiles is [_, ..])))
         {
             yield return cannot.Length == 0
                 ? new("CanBeRewound", CheckStatus.Passed, "wal_log_hints or data checksums are on, so pg_rewind can rejoin an old primary")
@@ -419,7 +420,7 @@ internal static class Checkup
                 "fix that first; until then, a node that cannot replicate or be rewound needs an operator");
         }
 
-        if (hasAgents && answering.Length > 0 && fixedInPlace.Count == 0)
+        if (hasAgents && answering.Length > 0 && fixedInPlace.Count == 0 && !answering.Any(n => n.Inspection?.UnreadableFiles is [_, ..]))
         {
             yield return new("CanBeCopied", CheckStatus.Passed, "every node can be reinitialized from a base backup");
         }

@@ -38,7 +38,8 @@ internal sealed record RouteFilter(IReadOnlyList<LagLimit> Lags, IReadOnlyList<s
                 + "mode=apply or mode=write"),
         });
 
-    public bool AdmitsStandby(RouteFacts node) => (!MustStream || node.Server.State == NodeState.Running)
+    public bool AdmitsStandby(RouteFacts node) => node.Server.SessionFault is null
+        && (!MustStream || node.Server.State == NodeState.Running)
         && Lags.All(lag => lag.Holds(CountsReceivedWal ? node.Server with { ReplayLsn = node.Server.Lsn } : node.Server, node.End));
 
     /// <summary>The options that are tags in Patroni can be asked for under those names.</summary>

@@ -20,6 +20,7 @@ internal static class InspectionChecks
     [
         .. Judge(Files, view.Nodes, ConfigurationOf, FilesPassed), .. Connections(view, view.Nodes, null), .. DiskSpace(view.Nodes),
         .. NextStarts(view), .. view.Nodes.SelectMany(n => ReplacedProgram(view, n)), .. VersionChecks.Run(view),
+        .. view.Nodes.SelectMany(FileAccessOf),
     ];
 
     /// <summary>
@@ -37,6 +38,23 @@ internal static class InspectionChecks
         .. Judge(Files, nodes, ConfigurationOf, FilesPassed),
         .. nodes.Where(n => n.AcceptsConnections).SelectMany(n => NextStartChecks.Obstacles(n.Name, n.Inspection?.NextStart)),
     ];
+
+    private static IEnumerable<PreflightCheck> FileAccessOf(NodeObservation node)
+    {
+        const string Remedy = "move them out of the data directory, or chown them to the PostgreSQL user and run chmod u+rw";
+        if (node.Inspection?.UnreadableFiles is [_, ..] unreadable)
+        {
+            yield return new("CanBeCopied", CheckStatus.Failed,
+                $"pg_rewind and base backups would fail, because PostgreSQL on {node.Name} cannot read {string.Join(", ", unreadable)}",
+                Remedy, Reason.AccessDenied);
+        }
+
+        if (node.Inspection?.ReadOnlyFiles is [_, ..] readOnly)
+        {
+            yield return new("CanBeRewound", CheckStatus.Warning,
+                $"a rejoin of {node.Name} would need a base backup, because pg_rewind cannot write {string.Join(", ", readOnly)}", Remedy);
+        }
+    }
 
     private static string FilesPassed(string names) => $"the configuration files of {names} have no errors";
 
@@ -74,7 +92,7 @@ internal static class InspectionChecks
     /// <summary>
     /// The problems of each running node, or one passed check for all of them. Other checks report a server that is down.
     /// </summary>
-    private static List<PreflightCheck> Judge(
+    public static List<PreflightCheck> Judge(
         string name, IEnumerable<NodeObservation> nodes, Func<string, NodeInspection, IEnumerable<PreflightCheck>> problems,
         Func<string, string> passed)
     {

@@ -20,7 +20,7 @@ internal static class CandidateRule
     public static IReadOnlyList<CandidateVerdict> Judge(
         IReadOnlyList<NodeObservation> nodes, NodeObservation? primary, bool forced, long maxLagBytes)
     {
-        var newestTimeline = nodes.Where(n => n.Name != primary?.Name).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
+        var newestTimeline = nodes.Where(n => !IsPrimary(n, primary)).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
         var judged = nodes.Select(n => (Node: n, Objections: Objections(n, primary, forced, maxLagBytes, newestTimeline))).ToArray();
         var ranked = judged.Where(j => j.Objections.Count == 0).Select(j => j.Node)
             .OrderBy(n => RankingKeyOf(n, forced), NodePreference.InPlaceOf(primary?.Node.FailureDomain))
@@ -30,10 +30,14 @@ internal static class CandidateRule
         return [.. ranked, .. rejected];
     }
 
+    /// <summary>The published node is a standby again after a failed promotion, or when its disk was reverted.</summary>
+    private static bool IsPrimary(NodeObservation node, NodeObservation? primary) =>
+        node.Name == primary?.Name && !CommitQuorum.IsStandby(node.Postgres);
+
     private static List<string> Objections(
         NodeObservation node, NodeObservation? primary, bool forced, long maxLagBytes, int newestTimeline)
     {
-        if (node.Name == primary?.Name)
+        if (IsPrimary(node, primary))
         {
             return [forced ? "is the failed primary" : "is already the primary"];
         }

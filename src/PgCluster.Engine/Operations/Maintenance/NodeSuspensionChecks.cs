@@ -116,7 +116,10 @@ internal static class NodeSuspensionChecks
         return left.Length >= needed
             ? new("PolicyHolds", CheckStatus.Passed, evidence)
             : new("PolicyHolds", request.Force || IsRelaxed(request, config) ? CheckStatus.Warning : CheckStatus.Failed, evidence,
-                "restore another standby first, or use -Force to continue with fewer synchronous standbys", Reason.NodeNeeded);
+                "restore another standby first, or use -Force to " + (config.Synchronous.Mode == SynchronousMode.Protection
+                    ? "accept that commits wait while too few standbys are running"
+                    : "continue with fewer synchronous standbys"),
+                Reason.NodeNeeded);
     }
 
     /// <summary>Who leaves may leave: where commits go on with fewer standbys when one is lost, they do when one hands over.</summary>

@@ -227,6 +227,13 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                         CultureInfo.InvariantCulture, $"commits wait for {policy.Count} of {string.Join(", ", policy.Standbys)}");
             }
 
+            var suspended = await NodeSuspensions.ReadAsync(Store, cancellationToken);
+            var inService = Config.Nodes.Count(n => n.MayBeSynchronous && n.Name != policy.Primary && !suspended.ContainsKey(n.Name));
+            if (Config.Synchronous.Mode == SynchronousMode.Protection && inService < Config.Synchronous.Standbys)
+            {
+                return $"{request.Node} remains a synchronous standby, and commits wait while it is down (synchronous.mode is protection)";
+            }
+
             if (policy.Count == 0 && !await IsAnotherStandbyThereAsync(policy.Primary, cancellationToken))
             {
                 return $"there is no synchronous standby, and no node other than {policy.Primary} could be elected";

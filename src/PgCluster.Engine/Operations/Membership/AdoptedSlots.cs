@@ -6,7 +6,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Finds the member slots of a cluster that is adopted. The adoption records them in the <see cref="ClusterIdentity"/>, and the agents
+/// Finds the member slots of a cluster that is adopted. The adoption records them in the <see cref="ClusterRecord"/>, and the agents
 /// replace them by <see cref="FormerSlotRule"/>.
 /// </summary>
 internal static class AdoptedSlots

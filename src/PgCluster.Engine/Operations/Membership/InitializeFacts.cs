@@ -15,7 +15,7 @@ internal sealed record InitializeFacts
     public required IReadOnlyList<SurveyedNode> Nodes { get; init; }
 
     /// <summary>Which database system the cluster is already; null when nobody has said so.</summary>
-    public ClusterIdentity? Identity { get; init; }
+    public ClusterRecord? Identity { get; init; }
 
     /// <summary>The etcd revision at which <see cref="Identity"/> was written; 0 when there is none.</summary>
     public long IdentityRevision { get; init; }

@@ -16,7 +16,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private readonly Dictionary<string, DateTimeOffset?> _startedAt = new(StringComparer.Ordinal);
     private string? _system;
-    private (string SystemIdentifier, long Revision)? _replaced;
+    private (string SystemIdentifier, long Revision, int NextIncarnation)? _replaced;
     private IReadOnlyList<FormerSlot> _formerSlots = [];
 
     protected override string Purpose => Plan.Kind;
@@ -64,7 +64,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     {
         string[] renamed = [.. AdoptionChecks.Renamed(facts, Primary).Select(n => n.Name)];
         _system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
-        _replaced = request.Replace ? (facts.Identity!.SystemIdentifier, facts.IdentityRevision) : null;
+        _replaced = request.Replace ? (facts.Identity!.SystemIdentifier, facts.IdentityRevision, facts.Identity.NextIncarnation) : null;
         _formerSlots = AdoptedSlots.Find(facts);
         LockStep();
         Step("recheck", "verify that the servers have not changed since planning", All, ToNotice, Guarded(RecheckAsync));
@@ -180,10 +180,11 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private async Task<string> IdentifyAsync(CancellationToken cancellationToken)
     {
-        var identity = new ClusterIdentity(_system!, Config.Name, Time.GetUtcNow(), request.Actor)
+        var identity = new ClusterRecord(_system!, Config.Name, Time.GetUtcNow(), request.Actor)
         {
             FormerSlots = _formerSlots.Count > 0 ? _formerSlots : null,
             Replaces = _replaced?.SystemIdentifier,
+            Incarnation = _replaced?.NextIncarnation ?? 1,
         };
         StoreCondition[] asPlanned = _replaced is { } old
             ? [new StoreCondition.ModRevisionIs(StoreKeys.Cluster, old.Revision)]

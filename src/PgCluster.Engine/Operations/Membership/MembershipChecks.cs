@@ -42,7 +42,7 @@ internal static class MembershipChecks
         PreflightCheck[] checks =
         [
             .. Managed(facts), WellFormed(request), .. retires ? Retired(facts, after, node.Name) : [], .. Rules(facts.Config, after),
-            .. request is { NoSync: null, SyncPriority: null, ReplicateFrom: null, CloneFrom: null, NoLoadBalance: null, Tags: null }
+            .. RecordOf(request) with { FailureDomain = null, Weight = null, NoFailover = null, By = null } == new MemberRecord()
                 ? []
                 : VersionChecks.CurrentAgents(facts.View.Nodes.Select(n => (n.Name, n.Node.AgentVersion)), "apply these options"),
         ];
@@ -65,12 +65,8 @@ internal static class MembershipChecks
     };
 
     /// <summary>Of a node that is changed what was asked for, and nothing else.</summary>
-    internal static MemberRecord RecordOf(SetNodeRequest request) => new()
-    {
-        FailureDomain = request.FailureDomain, Weight = request.Weight, NoFailover = request.NoFailover, NoSync = request.NoSync,
-        SyncPriority = request.SyncPriority, ReplicateFrom = request.ReplicateFrom, CloneFrom = request.CloneFrom,
-        NoLoadBalance = request.NoLoadBalance, Tags = request.Tags, By = request.Actor,
-    };
+    internal static MemberRecord RecordOf(SetNodeRequest request) =>
+        NodeOption.All.Aggregate(new MemberRecord { By = request.Actor }, (record, option) => option.Request(record, request));
 
     private static OperationPlan Plan(string kind, MembershipFacts facts, PreflightCheck[] checks) => new()
     {

@@ -113,7 +113,7 @@ internal sealed class PoolerRoute : IClientRoute
             }
 
             var identity = await _store.GetAsync(StoreKeys.Cluster, cancellationToken);
-            _redirect = RouteRule.Decide(_redirect, before, Servers, current, ClusterIdentity.FromJson(identity?.Value)?.SystemIdentifier);
+            _redirect = RouteRule.Decide(_redirect, before, Servers, current, ClusterRecord.FromJson(identity?.Value)?.SystemIdentifier);
         }
 
         await AtOnce.EachAsync(_poolers.Names, async name =>

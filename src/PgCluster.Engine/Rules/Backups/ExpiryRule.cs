@@ -17,12 +17,12 @@ internal static class ExpiryRule
     /// True when a backup that starts now is kept in addition to backup.keep_full. After a restore or a new system identifier, the
     /// cluster may have the wrong data, and a backup of it must not displace an earlier one.
     /// </summary>
-    public static bool IsExtra(BackupRecords records, RestoreRecord? restore, ClusterIdentity? cluster, BackupSurvey survey) =>
+    public static bool IsExtra(BackupRecords records, RestoreRecord? restore, ClusterRecord? cluster, BackupSurvey survey) =>
         records.Hold is not null || (restore is not null && records.Request?.Id == restore.Id)
         || (cluster?.Replaces is not null && survey.Backups.Count == 0);
 
     /// <summary>The number of the newest full backups to keep; null when nothing may expire.</summary>
-    public static int? FullBackupsToKeep(BackupConfig config, BackupCatalog catalog, ClusterIdentity? cluster, RestoreRecord? restore)
+    public static int? FullBackupsToKeep(BackupConfig config, BackupCatalog catalog, ClusterRecord? cluster, RestoreRecord? restore)
     {
         var (counted, extra) = (0, 0);
         foreach (var backup in catalog.Backups.Where(b => b.Type == BackupType.Full).Reverse().TakeWhile(_ => counted < config.KeepFull))

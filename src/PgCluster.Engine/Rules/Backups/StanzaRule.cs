@@ -6,11 +6,11 @@ namespace PgCluster.Engine.Rules;
 /// <summary>Decides whose stanza the repository has. Neither its name nor its version proves that it is this cluster's.</summary>
 internal static class StanzaRule
 {
-    public static bool IsOwn(string? stanzaIdentifier, ClusterIdentity? cluster) =>
+    public static bool IsOwn(string? stanzaIdentifier, ClusterRecord? cluster) =>
         cluster is not null && cluster.SystemIdentifier == stanzaIdentifier;
 
     /// <summary>True when an operator has replaced the stanza's database system with this one, which has a later major version.</summary>
-    public static bool MayUpgrade(BackupSurvey stanza, ClusterIdentity? cluster, PostgresStatus server) =>
+    public static bool MayUpgrade(BackupSurvey stanza, ClusterRecord? cluster, PostgresStatus server) =>
         cluster is { Replaces: { } replaced } && replaced == stanza.SystemIdentifier && cluster.SystemIdentifier == server.SystemIdentifier
         && stanza.MajorVersion < PostgresVersions.MajorOf(server.ServerVersion);
 

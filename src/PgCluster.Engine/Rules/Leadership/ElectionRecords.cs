@@ -10,7 +10,14 @@ namespace PgCluster.Engine.Rules;
 /// <param name="Barred">The operator's setting that excludes the node, such as no_failover; null when there is none.</param>
 /// <param name="Healthy">The health observers' verdict; null when there is none.</param>
 internal sealed record ElectionNode(
-    string Name, string FailureDomain, int Weight, PostgresStatus? Vote, string Silence = "", string? Barred = null, bool? Healthy = null);
+    string Name, string FailureDomain, int Weight, PostgresStatus? Vote, string Silence = "", string? Barred = null, bool? Healthy = null)
+{
+    /// <inheritdoc cref="NodeReport.ReplaySeconds"/>
+    public double? ReplaySeconds { get; init; }
+
+    /// <summary>0 below 2 s of replay, and one more for each doubling. It is coarse, so that concurrent elections agree.</summary>
+    public int ReplayRank => (int)Math.Log2(Math.Max(1, ReplaySeconds ?? 0));
+}
 
 /// <summary>All inputs of an election.</summary>
 /// <param name="Nodes">Every node of the configuration.</param>

@@ -12,10 +12,26 @@ internal static class ElectionRule
     // Replay continues during the votes, and two agents that count them at different moments must choose the same winner.
     private const long ReplayBacklogUnit = 16 << 20;
 
+    // A low estimate, because fetching WAL must clearly be faster than waiting for the replay.
+    private const long FetchedBytesPerSecond = 4 << 20;
+
     public static ElectionVerdict Decide(ElectionSituation situation)
     {
         var verdict = Count(situation);
-        return verdict.Winner is not null ? verdict : AfterFetchingWal(situation) ?? AfterResumingReplay(situation) ?? verdict;
+        return verdict.Winner is not null
+            ? Sooner(situation, verdict) ?? verdict
+            : AfterFetchingWal(situation) ?? AfterResumingReplay(situation) ?? verdict;
+    }
+
+    /// <summary>A standby that can fetch the rest of the WAL and serve clients before the winner has replayed it; null for none.</summary>
+    private static ElectionVerdict? Sooner(ElectionSituation situation, ElectionVerdict verdict)
+    {
+        var slow = situation.Nodes.First(n => n.Name == verdict.Winner);
+        return slow.ReplayRank > 0 && AfterFetchingWal(situation) is { } other && (other.Vouched || !verdict.Vouched)
+            && situation.Nodes.First(n => n.Name == other.Winner) is var fast && fast.ReplayRank < slow.ReplayRank
+            && fast.Vote!.Lsn?.BytesBehind(WalPosition.Of(other.Source!.Vote!).Lsn) < slow.ReplaySeconds * FetchedBytesPerSecond
+            ? other
+            : null;
     }
 
     /// <summary>The winner if every standby first fetched the WAL of the most advanced one, which may itself be ineligible.</summary>
@@ -170,10 +186,12 @@ internal static class ElectionRule
     {
         Timeline = node.Vote!.Timeline,
         Received = node.Vote.Lsn ?? Lsn.Zero,
+        ReplayRank = node.ReplayRank,
         LagBytes = (node.Vote.ReplayLsn?.BytesBehind(node.Vote.Lsn ?? Lsn.Zero) ?? 0) / ReplayBacklogUnit,
     };
 
     private static string Describe(ElectionNode node) => string.Create(
         CultureInfo.InvariantCulture,
-        $"timeline {node.Vote!.Timeline}, received {node.Vote.Lsn?.ToString() ?? "unknown"}, weight {node.Weight}");
+        $"timeline {node.Vote!.Timeline}, received {node.Vote.Lsn?.ToString() ?? "unknown"}, weight {node.Weight}")
+        + (node.ReplayRank > 0 ? string.Create(CultureInfo.InvariantCulture, $", about {node.ReplaySeconds:0} s of WAL to replay") : "");
 }

@@ -10,7 +10,7 @@ internal static class FormerSlotRule
     private static readonly TimeSpan RecordLifetime = TimeSpan.FromDays(1);
 
     /// <summary>The slots that are still to be replaced.</summary>
-    public static IReadOnlyList<FormerSlot> Pending(ClusterIdentity? cluster, DateTimeOffset now) =>
+    public static IReadOnlyList<FormerSlot> Pending(ClusterRecord? cluster, DateTimeOffset now) =>
         cluster?.FormerSlots is { } slots && now - cluster.InitializedAt < RecordLifetime ? slots : [];
 
     /// <summary>True when the standby streams through a former slot and the leader has PgCluster's slot for it.</summary>

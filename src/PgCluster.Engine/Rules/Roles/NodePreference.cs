@@ -73,6 +73,13 @@ internal sealed class NodePreference : IComparer<RankingKey>
             return order;
         }
 
+        by = Criterion.Lag;
+        order = x.ReplayRank.CompareTo(y.ReplayRank);
+        if (order != 0)
+        {
+            return order;
+        }
+
         by = Criterion.Sync;
         order = Place(x.SyncState).CompareTo(Place(y.SyncState));
         if (order != 0)
@@ -152,6 +159,9 @@ internal readonly record struct RankingKey(string Name, string FailureDomain, in
 
     /// <summary>What it has received, where WAL is at stake.</summary>
     public Lsn Received { get; init; }
+
+    /// <inheritdoc cref="ElectionNode.ReplayRank"/>
+    public int ReplayRank { get; init; }
 
     /// <summary>How commits wait for it.</summary>
     public SyncState SyncState { get; init; }

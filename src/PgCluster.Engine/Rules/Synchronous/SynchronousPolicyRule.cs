@@ -35,6 +35,9 @@ internal static class SynchronousPolicyRule
     /// <summary>How long a standby must be healthy before it becomes a synchronous standby.</summary>
     public static readonly TimeSpan Settled = TimeSpan.FromSeconds(5);
 
+    /// <summary>A name that no node can have. It makes commits wait in mode protection when no node may be listed.</summary>
+    public const string NoStandby = "no standby";
+
     /// <summary>The desired list. In mode manual, the present one.</summary>
     /// <param name="config">The [synchronous] settings.</param>
     /// <param name="primaryDomain">The primary's failure domain.</param>
@@ -52,11 +55,19 @@ internal static class SynchronousPolicyRule
 
         var preference = NodePreference.Spreading(primaryDomain);
         var eligible = others.Where(n => n.MayLead && !n.IsSuspended).OrderBy(n => n.Merits, preference).ToArray();
+        var isStrict = config.Mode == SynchronousMode.Protection;
+        if (isStrict && eligible.Length < config.Standbys)
+        {
+            // The count is never lowered in this mode, so a node that is out of service must stay on the list.
+            var suspended = others.Where(n => n.MayLead && n.IsSuspended).OrderBy(n => n.IsLost).ThenBy(n => !present.Names(n.Name));
+            eligible = [.. eligible, .. suspended.Take(config.Standbys - eligible.Length)];
+        }
+
         var usable = eligible.Where(n => present.Names(n.Name) ? !n.IsLost : n.HealthyFor >= Settled).ToArray();
         var substitutes = usable.Where(n => !n.IsVoter).OrderBy(n => present.Names(n.Name) ? 0 : 1).ThenBy(n => n.Merits, preference)
             .Take(Math.Max(0, places - usable.Count(n => n.IsVoter))).ToArray();
         var available = OfHighestPriority([.. usable.Where(n => n.IsVoter || n.Priority > 0 || substitutes.Contains(n))], config.Standbys);
-        if (config.Mode == SynchronousMode.Protection && available.Length < config.Standbys)
+        if (isStrict && available.Length < config.Standbys)
         {
             // Commits are blocked, so any standby that can unblock them is listed at once. The remaining places stay with their holders.
             available = [.. available, .. eligible.Except(available)
@@ -84,10 +95,10 @@ internal static class SynchronousPolicyRule
                     .ThenBy(n => present.Names(n.Name) ? 0 : 1)
                     .ThenBy(n => n.Merits, preference).Take(config.Standbys)
             ];
-        var count = Math.Min(config.Standbys, named.Length);
+        var count = isStrict ? config.Standbys : Math.Min(config.Standbys, named.Length);
         return count == 0
             ? SynchronousList.None
-            : new SynchronousList(config.Method, count, [.. named.OrderBy(n => n.Merits, preference).Select(n => n.Name)]);
+            : new(config.Method, count, [.. named.OrderBy(n => n.Merits, preference).Select(n => n.Name).DefaultIfEmpty(NoStandby)]);
     }
 
     /// <summary>The next step towards the desired list.</summary>

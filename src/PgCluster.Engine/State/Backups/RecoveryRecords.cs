@@ -50,6 +50,11 @@ internal sealed record RecoveryState(RecoveryOrder Order, string? Progress)
     public BackupTestResult? Test { get; init; }
 }
 
+/// <summary>What the next agent process needs to adopt a running temporary server.</summary>
+/// <param name="Home">The directory of its configuration, log and socket.</param>
+/// <param name="SkippedHistories">The timeline history files that its promotion has created in addition to its own.</param>
+internal sealed record SideServerRecord(RestoredServer Server, string Home, IReadOnlyList<string> SkippedHistories);
+
 /// <summary>
 /// Value of <c>/restore</c>: the decision that restored data replaces the cluster's. Writing it is the point of no return. The key is never
 /// deleted, because a node that was down may return with the replaced data at any time.

@@ -81,6 +81,13 @@ internal sealed record OperationDecision(string Id, DecisionState State, string?
     /// <summary>True for a forced failover from a leader whose server does not respond. The leader's agent must kill that server.</summary>
     public bool? Fences { get; init; }
 
+    /// <summary>
+    /// The <see cref="Waiver"/>s of the operator. Null from a client of version 0.2.0 or earlier, which alone decides on both.
+    /// </summary>
+    public IReadOnlyList<string>? Waivers { get; init; }
+
+    public bool Waives(string waiver) => Waivers?.Contains(waiver) != false;
+
     /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationDecision);
 

@@ -29,6 +29,9 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     /// <summary>Why its server may have acknowledged commits that no standby has; null when no reason is known.</summary>
     public IReadOnlyList<string>? DurabilityGaps { get; init; }
 
+    /// <summary>The <see cref="ClusterPolicy"/> in its configuration file; null for an agent of version 0.2.0 or earlier.</summary>
+    public IReadOnlyDictionary<string, string>? FilePolicy { get; init; }
+
     /// <summary>True when the standbys ended the term, and wrote <see cref="Left"/>; otherwise null.</summary>
     public bool? IsRevoked { get; init; }
 

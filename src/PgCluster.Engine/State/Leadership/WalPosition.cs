@@ -5,12 +5,16 @@ namespace PgCluster.Engine.State;
 /// <summary>A position in the WAL of a timeline.</summary>
 internal sealed record WalPosition(int Timeline, Lsn Lsn)
 {
-    /// <summary>Orders positions by timeline, then by LSN.</summary>
-    public static IComparer<WalPosition> Order { get; } =
-        Comparer<WalPosition>.Create((x, y) => (x.Timeline, x.Lsn).CompareTo((y.Timeline, y.Lsn)));
+    /// <summary>Orders positions by incarnation if both have one, then by timeline, then by LSN.</summary>
+    public static IComparer<WalPosition> Order { get; } = Comparer<WalPosition>.Create(
+        (x, y) => x.Incarnation - y.Incarnation is { } order and not 0 ? order : (x.Timeline, x.Lsn).CompareTo((y.Timeline, y.Lsn)));
+
+    /// <summary>See <see cref="ClusterRecord.Incarnation"/>; null when unknown.</summary>
+    public int? Incarnation { get; init; }
 
     /// <summary>The end of a server's WAL, according to its status.</summary>
-    public static WalPosition Of(PostgresStatus server) => new(server.Timeline, server.Lsn ?? Lsn.Zero);
+    public static WalPosition Of(PostgresStatus server) =>
+        new(server.Timeline, server.Lsn ?? Lsn.Zero) { Incarnation = server.Incarnation };
 
     public bool IsAheadOf(WalPosition other) => Order.Compare(this, other) > 0;
 

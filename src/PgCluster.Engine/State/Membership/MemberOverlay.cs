@@ -48,7 +48,10 @@ internal static class MemberOverlay
             ? Change(new NodeConfig { Name = name, Host = host, Agent = agentAddress, Http = httpAddress }, record)
             : null;
 
-    private static NodeConfig Change(NodeConfig node, MemberRecord record) => node with
+    private static NodeConfig Change(NodeConfig node, MemberRecord record) =>
+        NodeOption.All.Aggregate(WithLocation(node, record), (changed, option) => option.Apply(changed, record));
+
+    private static NodeConfig WithLocation(NodeConfig node, MemberRecord record) => node with
     {
         Host = record.Host ?? node.Host,
         Port = record.Port ?? node.Port,
@@ -56,15 +59,6 @@ internal static class MemberOverlay
         Http = AddressOr(record.Http, node.Http),
         DataDirectory = record.DataDirectory ?? node.DataDirectory,
         LogFile = record.LogFile ?? node.LogFile,
-        FailureDomain = record.FailureDomain ?? node.FailureDomain,
-        Weight = record.Weight ?? node.Weight,
-        NoFailover = record.NoFailover ?? node.NoFailover,
-        NoSync = record.NoSync ?? node.NoSync,
-        SyncPriority = record.SyncPriority ?? node.SyncPriority,
-        ReplicateFrom = [.. record.ReplicateFrom ?? node.ReplicateFrom],
-        CloneFrom = record.CloneFrom ?? node.CloneFrom,
-        NoLoadBalance = record.NoLoadBalance ?? node.NoLoadBalance,
-        Tags = [.. record.Tags ?? node.Tags],
     };
 
     /// <summary>A pooler whose keeper is the agent of its node goes with that agent's address.</summary>

@@ -14,7 +14,15 @@ internal static class DurabilityGap
     /// <summary>Stands for the role and database settings beyond those that are listed.</summary>
     public const string MoreCommitSettings = Commit + " is weaker than 'on' for further roles or databases";
 
+    /// <summary>Like <see cref="Subscription"/>, for the subscriptions of the extension pglogical.</summary>
+    public const string Pglogical = "pglogical.synchronous_commit = off";
+
     private const string Commit = "synchronous_commit";
+    private const string OfSubscription = "subscription ";
+
+    /// <summary>The publisher discards changes that no standby has, so a failover loses them for good.</summary>
+    public static string Subscription(string name, string database, string value) =>
+        $"{OfSubscription}{name} in database {database} has {Commit} = {value}";
 
     /// <summary>The server's default lets commits return before a standby has flushed them.</summary>
     public static string ServerCommit(string value) => $"{Commit} = {value} in the server configuration";
@@ -39,6 +47,9 @@ internal static class DurabilityGap
     /// <summary>What an operator does about a gap.</summary>
     public static string RemedyFor(string gap) =>
         gap == FsyncOff ? "set fsync = on, reload, and run sync on the host"
+        : gap == Pglogical ? "set pglogical.synchronous_commit = on, and restart PostgreSQL"
+        : gap.StartsWith(OfSubscription, StringComparison.Ordinal)
+            ? "run ALTER SUBSCRIPTION ... SET (synchronous_commit = on) in that database"
         : gap.StartsWith(Commit, StringComparison.Ordinal)
             ? "set synchronous_commit to on or remote_apply, or RESET it for the role or database; "
                 + "use SET LOCAL only in transactions whose loss is acceptable"

@@ -16,7 +16,22 @@ internal sealed record NodeInspection(
 
     /// <summary>Null when an agent of an earlier version answers.</summary>
     public NextStart? NextStart { get; init; }
+
+    /// <summary>Files in the data directory that the server's user cannot read; null from an agent of version 0.2.0 or earlier.</summary>
+    public IReadOnlyList<string>? UnreadableFiles { get; init; }
+
+    /// <summary>Files that it can read, but not write.</summary>
+    public IReadOnlyList<string>? ReadOnlyFiles { get; init; }
+
+    /// <summary>Null from an agent of version 0.2.0 or earlier.</summary>
+    public AgentInspection? Agent { get; init; }
 }
+
+/// <summary>What the agent's next start or reload would find.</summary>
+/// <param name="FileError">Why its configuration file would not load; null if it would.</param>
+/// <param name="EditedOptions">The options of the <see cref="ClusterPolicy"/> that have changed in the file since it was loaded.</param>
+/// <param name="LookupFaults">The host names that it cannot resolve now.</param>
+internal sealed record AgentInspection(string? FileError, IReadOnlyList<string> EditedOptions, IReadOnlyList<string> LookupFaults);
 
 /// <summary>An attempt to connect as the server's WAL receiver would.</summary>
 /// <param name="Node">The node connected to.</param>

@@ -37,6 +37,21 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// </summary>
     public bool? RecordsAreOutdated { get; init; }
 
+    /// <summary>True while the agent has promised the last leader not to replace it (leader.failsafe); otherwise null.</summary>
+    public bool? IsPromised { get; init; }
+
+    /// <summary>The position that a leader without etcd sent last; null if the record in etcd is at least as recent.</summary>
+    public WalPosition? LeaderPosition { get; init; }
+
+    /// <summary>The <see cref="ClusterPolicy"/> in the file that the agent has loaded; null from an older agent.</summary>
+    public IReadOnlyDictionary<string, string>? FilePolicy { get; init; }
+
+    /// <summary>How long a standby needs to replay the WAL that it has received; null while its replay keeps up.</summary>
+    public double? ReplaySeconds { get; init; }
+
+    /// <summary>The error of each background loop that has failed recently; null for none.</summary>
+    public IReadOnlyList<string>? LoopFailures { get; init; }
+
     /// <summary>True when the agent has finished its part in a release of the cluster; otherwise null.</summary>
     public bool? IsReleased { get; init; }
 

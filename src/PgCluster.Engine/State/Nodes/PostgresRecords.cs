@@ -30,6 +30,9 @@ internal sealed partial record PostgresStatus
     /// <summary>Process id of the postmaster; 0 when it does not run.</summary>
     public int PostmasterPid { get; init; }
 
+    /// <summary>The <see cref="ClusterRecord.Incarnation"/> of its data, which the agent adds to its reports; null when unknown.</summary>
+    public int? Incarnation { get; init; }
+
     /// <summary>Timeline written or received; from pg_control when down; 0 when unknown.</summary>
     public int Timeline { get; init; }
 
@@ -41,6 +44,13 @@ internal sealed partial record PostgresStatus
 
     /// <summary>True when the server answers the agent with an error, such as a refused login: it may be serving other clients.</summary>
     public bool RefusesAgent { get; init; }
+
+    /// <summary>Why a new login fails; null when it succeeds.</summary>
+    public LoginFault? LoginFault { get; init; }
+
+    /// <summary>The evidence that no client can start a session; null when there is none.</summary>
+    [JsonIgnore]
+    public string? SessionFault => LoginFault is { AffectsAll: true } fault ? $"PostgreSQL cannot start sessions: {fault.Error}" : null;
 
     /// <summary>True when the agent finds no postmaster, but the node's port accepts connections.</summary>
     public bool PortTaken { get; init; }
@@ -150,6 +160,10 @@ internal sealed partial record PostgresStatus
     /// <summary>What the state was concluded from.</summary>
     public string Evidence { get; init; } = "";
 }
+
+/// <summary>The failure of the agent's latest logins.</summary>
+/// <param name="AffectsAll">False if the server is only full or slow, or rejects only the agent.</param>
+internal sealed record LoginFault(string Error, bool AffectsAll);
 
 /// <summary>A row of pg_stat_replication.</summary>
 /// <param name="Name">application_name: the standby node's name.</param>

@@ -3,7 +3,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Nodes;
 
-public sealed class RejoinBackoffTests
+public sealed class StartBackoffTests
 {
     private readonly FakeTimeProvider _time = new();
 
@@ -12,14 +12,14 @@ public sealed class RejoinBackoffTests
     [InlineData(false, "1 2 4 8 10 10")]
     public void Each_failure_in_a_row_waits_longer(bool copies, string seconds)
     {
-        var pause = new RejoinBackoff(_time);
+        var pause = new StartBackoff(_time);
         Assert.Equal(seconds, string.Join(' ', seconds.Split(' ').Select(_ => pause.Fail("t", copies).TotalSeconds)));
     }
 
     [Fact]
     public void Another_leader_and_a_success_end_it()
     {
-        var pause = new RejoinBackoff(_time);
+        var pause = new StartBackoff(_time);
         Assert.False(pause.IsOn("t"));
         pause.Fail("t", true);
         pause.Fail("t", true);

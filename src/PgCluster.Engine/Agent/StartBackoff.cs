@@ -1,10 +1,10 @@
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// The backoff between attempts to rejoin, which doubles after each consecutive failure. Without it, a persistent error would cost a base
-/// backup every few seconds. A new leader term resets it.
+/// The backoff between attempts to start or rejoin a server, which doubles after each consecutive failure. Without it, a persistent error
+/// would cost a base backup every few seconds. For a rejoin, a new leader term resets it.
 /// </summary>
-internal sealed class RejoinBackoff(TimeProvider time)
+internal sealed class StartBackoff(TimeProvider time)
 {
     /// <summary>The maximum delay after a rewind or a base backup.</summary>
     internal static readonly TimeSpan Longest = TimeSpan.FromMinutes(5);
@@ -18,12 +18,12 @@ internal sealed class RejoinBackoff(TimeProvider time)
     private TimeSpan _length;
 
     /// <summary>True while it is too early for another attempt in this leader term.</summary>
-    public bool IsOn(string term) => _failures > 0 && _term == term && time.GetElapsedTime(_since) < _length;
+    public bool IsOn(string? term = null) => _failures > 0 && _term == term && time.GetElapsedTime(_since) < _length;
 
     /// <summary>Counts a failure, and returns the delay before the next attempt.</summary>
-    /// <param name="term">The leader's term.</param>
+    /// <param name="term">The leader's term; null if the attempt did not depend on a leader.</param>
     /// <param name="copies">True if the attempt was a rewind or a base backup.</param>
-    public TimeSpan Fail(string term, bool copies)
+    public TimeSpan Fail(string? term = null, bool copies = false)
     {
         _failures = _term == term ? _failures + 1 : 1;
         _term = term;

@@ -6,8 +6,8 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 
-// The PostgreSQL settings and pg_hba.conf rules of the whole cluster.
-internal sealed partial class ClusterConnection
+/// <summary>The PostgreSQL settings and pg_hba.conf rules of the whole cluster.</summary>
+internal sealed class SettingsClient(ClusterConnection connection, ClusterSites sites, IClusterStore store)
 {
     public async Task<IOperation<IReadOnlyList<SettingChange>>> PrepareAsync(SettingsRequest request, CancellationToken cancellationToken)
     {
@@ -17,13 +17,13 @@ internal sealed partial class ClusterConnection
     }
 
     /// <summary>Every setting of the nodes that respond, and a warning for each other node.</summary>
-    public async Task<(IReadOnlyList<ClusterSetting> Settings, IReadOnlyList<string> Warnings)> GetSettingsAsync(
+    public async Task<(IReadOnlyList<ClusterSetting> Settings, IReadOnlyList<string> Warnings)> ListAsync(
         CancellationToken cancellationToken)
     {
         var survey = await SettingsSurvey.ReadAsync(await SettingsScopeAsync(cancellationToken), cancellationToken);
         return survey.Servers.Count == 0
             ? throw survey.Unread.Values.First()
-            : ([.. SettingsListing.Settings(survey, Name)],
+            : ([.. SettingsListing.Settings(survey, connection.Name)],
                 [.. survey.Unread.Select(node => $"{node.Key} is omitted: {node.Value.Message}")]);
     }
 
@@ -31,7 +31,7 @@ internal sealed partial class ClusterConnection
     public async Task<IReadOnlyList<ClusterAccessRule>> GetAccessAsync(CancellationToken cancellationToken)
     {
         var cluster = await SettingsScopeAsync(cancellationToken);
-        var stored = SettingsRecord.Read(await _store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access;
+        var stored = SettingsRecord.Read(await store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access;
         return [.. SettingsListing.Rules(stored ?? await ImportAccessAsync(cluster, cancellationToken), cluster.Config)];
     }
 
@@ -39,7 +39,7 @@ internal sealed partial class ClusterConnection
     /// The text of a settings file, with secrets masked. A part that is not managed yet is exported as it would be imported.
     /// </summary>
     /// <param name="revision">An earlier revision; null for the current one.</param>
-    public async Task<string> ExportSettingsAsync(long? revision, CancellationToken cancellationToken)
+    public async Task<string> ExportAsync(long? revision, CancellationToken cancellationToken)
     {
         var cluster = await SettingsScopeAsync(cancellationToken);
         var shown = SettingSecrets.Show(revision is { } number ? await ReadRevisionAsync(number, cancellationToken) : await CurrentAsync());
@@ -58,45 +58,48 @@ internal sealed partial class ClusterConnection
 
     /// <summary>The differences between the nodes and the stored settings, and between those and a file.</summary>
     /// <param name="fileText">The text of a settings file; null for none.</param>
-    public async Task<IReadOnlyList<SettingDifference>> CompareSettingsAsync(string? fileText, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<SettingDifference>> CompareAsync(string? fileText, CancellationToken cancellationToken)
     {
         var cluster = await SettingsScopeAsync(cancellationToken);
         var survey = await SettingsSurvey.ReadAsync(cluster, cancellationToken);
         if (fileText is null && survey is { Record.Current.Number: 0, StoreIsBehind: false })
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, $"cluster {Name} does not manage any settings, so there is nothing to compare")
+                Reason.InvalidArgument, $"cluster {connection.Name} does not manage any settings, so there is nothing to compare")
             {
                 Remedy = "run Get-PgClusterSetting | Where-Object Differs to compare the nodes with each other",
             };
         }
 
-        var leader = (await _store.GetLeaderAsync(cancellationToken))?.Node;
+        var leader = (await store.GetLeaderAsync(cancellationToken))?.Node;
         var reference = survey.Servers.Keys.OrderBy(node => node != leader).FirstOrDefault() ?? throw survey.Unread.Values.First();
         var file = fileText is null ? null : SettingsProposal.Of(new() { FileText = fileText }, survey, cluster.Config, reference);
         return [.. file is null ? [] : SettingsDrift.OfFile(file, survey), .. SettingsDrift.OfNodes(survey, cluster.Config)];
     }
 
     private async Task<SettingsRevision> ReadRevisionAsync(long number, CancellationToken cancellationToken) =>
-        SettingsRevision.FromJson((await _store.GetAsync(StoreKeys.SettingsRevision(number), cancellationToken))?.Value)
+        SettingsRevision.FromJson((await store.GetAsync(StoreKeys.SettingsRevision(number), cancellationToken))?.Value)
         ?? throw new PgClusterException(
-            Reason.InvalidArgument, string.Create(CultureInfo.InvariantCulture, $"cluster {Name} has no revision {number} of its settings"))
+            Reason.InvalidArgument,
+            string.Create(CultureInfo.InvariantCulture, $"cluster {connection.Name} has no revision {number} of its settings"))
         {
             Remedy = "check the number with Get-PgClusterHistory; the last 100 accepted revisions are kept",
         };
 
     private async Task<AccessRules> ImportAccessAsync(ClusterScope cluster, CancellationToken cancellationToken)
     {
-        var leader = (await _store.GetLeaderAsync(cancellationToken))?.Node
+        var leader = (await store.GetLeaderAsync(cancellationToken))?.Node
             ?? throw new PgClusterException(Reason.NoPrimary, "cannot read pg_hba.conf of the primary: the cluster has no leader");
         var (servers, errors) = await SettingsSurvey.AskAsync(
             cluster, [leader], NodeInspection.StepTimeout, (agent, ct) => agent.ReadAsync(ct), cancellationToken);
         return AccessEdit.Import(leader, servers.GetValueOrDefault(leader) ?? throw errors[leader], cluster.Config);
     }
 
-    private async Task<ClusterScope> SettingsScopeAsync(CancellationToken cancellationToken) => Manager.Has(ManagerCapability.ServerControl)
-        ? (await _sites.NowAsync(cancellationToken)).Scope
-        : throw Manager.Unsupported("managing settings and pg_hba.conf", Name, Manager.HowTo(ManagerTask.Settings, Name));
+    private async Task<ClusterScope> SettingsScopeAsync(CancellationToken cancellationToken)
+    {
+        connection.Require(ManagerCapability.ServerControl, "managing settings and pg_hba.conf", ManagerTask.Settings);
+        return (await sites.NowAsync(cancellationToken)).Scope;
+    }
 
     private sealed record SettingsChange(IOperation Operation, IReadOnlyList<SettingChange> Details)
         : IOperation<IReadOnlyList<SettingChange>>

@@ -1,0 +1,58 @@
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Client;
+
+/// <summary>Pauses, resumes and restarts single poolers.</summary>
+internal sealed class PoolerClient(ClusterConfig file, ClusterSites sites, TimeProvider time)
+{
+    /// <summary>Pauses a pooler under a lease of its own.</summary>
+    /// <param name="pooler">A row of <see cref="ClusterConnection.GetPoolersAsync"/>.</param>
+    /// <param name="holder">user@host of who asks.</param>
+    /// <param name="timeout">For the paused state; null for failover.pausetimeout.</param>
+    /// <param name="expiry">When the keeper resumes by itself; null for failover.pause_expiry.</param>
+    public async Task<PauseLease> SuspendAsync(
+        PoolerInfo pooler, string holder, TimeSpan? timeout, TimeSpan? expiry, CancellationToken cancellationToken)
+    {
+        var keeper = sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper);
+        var id = Guid.CreateVersion7(time.GetUtcNow()).ToString("n");
+        try
+        {
+            return await keeper.PauseAsync(
+                id, holder, timeout ?? file.Failover.PauseTimeout, expiry ?? file.Failover.PauseExpiry, cancellationToken);
+        }
+        catch (OperationCanceledException)
+        {
+            // The caller is gone; whether the pause came to be is not known.
+            using var budget = new CancellationTokenSource(file.Failover.ResumeTimeout, time);
+            await ((Task)keeper.ResumeAsync(id, budget.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+    }
+
+    /// <summary>Resumes a pooler; true when it was paused.</summary>
+    /// <param name="pooler">A row of <see cref="ClusterConnection.GetPoolersAsync"/>.</param>
+    /// <param name="leaseId">Only if this lease holds it; null for whichever does.</param>
+    public Task<bool> ResumeAsync(PoolerInfo pooler, string? leaseId, CancellationToken cancellationToken) =>
+        sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).ResumeAsync(leaseId, cancellationToken);
+
+    /// <summary>What a restart of a pooler under its clients would find; changes nothing.</summary>
+    /// <param name="pooler">A row of <see cref="ClusterConnection.GetPoolersAsync"/>.</param>
+    /// <param name="mayDrop">Whether clients that PgBouncer does not hand over, those under TLS, may be dropped.</param>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PreflightFailed"/> and others: it may not, and what to do instead.
+    /// </exception>
+    public Task<PoolerRestart> PlanRestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
+        sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: true, cancellationToken);
+
+    /// <summary>
+    /// Has a new process of the same program take a pooler's connections over from the running one. What was begun comes to its end, also
+    /// when the caller goes away.
+    /// </summary>
+    /// <inheritdoc cref="PlanRestartAsync"/>
+    /// <exception cref="PgClusterException">
+    /// As <see cref="PlanRestartAsync"/>; <see cref="Reason.LockHeld"/>: it is paused; <see cref="Reason.RolledBack"/>: the old
+    /// process goes on; <see cref="Reason.NeedsOperator"/>: no process does.
+    /// </exception>
+    public Task<PoolerRestart> RestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
+        sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);
+}

@@ -1,0 +1,95 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>Casts this node's vote in the elections and forced failovers of every node.</summary>
+internal sealed class NodeVoter(NodeContext node)
+{
+    /// <summary>The term of the silent leader whose key still existed at this node's last vote.</summary>
+    public string? VotedAgainst { get; private set; }
+
+    /// <summary>See <see cref="INodeAgent.VoteAsync"/>.</summary>
+    public async Task<NodeReport> VoteAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await node.EnterAsync(cancellationToken);
+        return await VoteWithGateAsync(cancellationToken);
+    }
+
+    public async Task<NodeReport> VoteWithGateAsync(CancellationToken cancellationToken)
+    {
+        var job = node.Jobs.Current;
+        var (status, state) = await node.ProbeAndReadAsync(cancellationToken);
+        node.ThrowIfReplaced(state.Restore, status);
+        await VerifyNoLeaderAsync(status, state, cancellationToken);
+        node.Promises.Observe(state);
+        if (!node.Promises.TryBeginVote())
+        {
+            throw Refusal($"{node.Self.Name} cannot vote within leader.ttl of confirming a leader that cannot write to etcd");
+        }
+
+        VotedAgainst = state.Leader?.Term;
+        if (job is not null && !job.Info.OnlyStarts())
+        {
+            // A stopped former primary counts as a vote, so no job may connect it to the lost leader afterwards.
+            _ = node.Jobs.CancelAsync(job, new JobCancellation("the cluster has no leader, and this node must vote in an election"));
+            await node.Jobs.UntilEndedAsync(job, new LeaderTiming(node.Config.Leader.Ttl).CleanStopTimeout, cancellationToken);
+            status = await node.Server.ProbeAsync(cancellationToken);
+        }
+
+        node.ThrowIfUnmanaged(status);
+        if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
+        {
+            // A standby that ignores the reload is restarted. If that fails, a later round must start it.
+            node.Intend(i => i.Stop());
+
+            // Slow replay can outlast the caller's timeout. The detachment still completes, so that the next vote is immediate.
+            using var limit = new CancellationTokenSource(node.Config.Failover.FollowTimeout / 3, node.Time);
+            await node.Server.Replication.DetachFromUpstreamAsync(limit.Token);
+            node.Intend(i => i.Started());
+            status = await node.Server.ProbeAsync(cancellationToken);
+        }
+
+        node.Status = status;
+        return node.Describe(status);
+    }
+
+    private async Task VerifyNoLeaderAsync(PostgresStatus status, ClusterState state, CancellationToken cancellationToken)
+    {
+        // Read etcd again: the leader may have sent heartbeats during a slow probe.
+        if (state.Leader is { } leader && !node.Silence.IsKilled(leader, await node.ReadStateAsync(cancellationToken)))
+        {
+            throw Refusal($"cannot vote while {leader.Node} holds the leader lease");
+        }
+
+        var isForced = state is { Lock: not null, Operation: { State: DecisionState.Running } decision }
+            && decision.Waives(Waiver.UnprovenStop);
+        if (isForced && state.LastLeader is { Left: null } old && await RunsAsPrimaryAsync(old.Node, cancellationToken))
+        {
+            throw Refusal($"PostgreSQL on {old.Node} still responds to {node.Self.Name}", Reason.OldPrimaryStillRunning);
+        }
+
+        if (!isForced && status is { Role: NodeRole.Standby, State: NodeState.Running } && state.LastLeader is { MayStillRun: true } last)
+        {
+            throw Refusal(
+                $"cannot vote while this standby is still streaming: {last.Node} may still be the primary, "
+                + "because its software watchdog was disarmed");
+        }
+    }
+
+    /// <summary>A server that responds counts as a primary, unless its agent reports that it is read-only.</summary>
+    private async Task<bool> RunsAsPrimaryAsync(string name, CancellationToken cancellationToken)
+    {
+        var timeout = node.Config.Failover.HealthCheckTimeout / 2;
+        var responds = node.PostgresAnswersAsync(name, timeout, cancellationToken);
+        return await node.FindServerAsync(name, timeout, cancellationToken) switch
+        {
+            { Role: NodeRole.Primary, State: NodeState.Running } => true,
+            { Role: NodeRole.Standby } or { Deposed: true } => false,
+            _ => await responds,
+        };
+    }
+
+    private PgClusterException Refusal(string why, Reason reason = Reason.PlanStale) => new(reason, why) { Target = node.Self.Name };
+}

@@ -1,0 +1,55 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>Direct questions to another node, each with a timeout.</summary>
+internal static class PeerProbes
+{
+    /// <summary>A node's server, as its agent probes it now; null if the agent does not respond.</summary>
+    public static async Task<PostgresStatus?> FindServerAsync(
+        this NodeContext node, string name, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(timeout, node.Time, cancellationToken);
+        try
+        {
+            return (await node.Peers.Node(name).GetStatusAsync(limit.Token)).Postgres;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Whether another node's PostgreSQL responds to a direct connection.</summary>
+    public static async Task<bool> PostgresAnswersAsync(
+        this NodeContext node, string name, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(timeout, node.Time, cancellationToken);
+        try
+        {
+            var upstream = node.UpstreamOf(name);
+            return await node.Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, limit.Token).WaitAsync(limit.Token);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>False only if a node's host has certainly not responded within the timeout.</summary>
+    public static async Task<bool> HostAnswersAsync(
+        this NodeContext node, string name, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var began = node.Time.GetTimestamp();
+        using var limit = new TimeLimit(timeout, node.Time, cancellationToken);
+        try
+        {
+            return await node.Peers.HostAnswersAsync(name, limit.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // If the timer was late, this process was stalled and may have missed the response.
+            return node.Time.GetElapsedTime(began) > timeout * 1.5;
+        }
+    }
+}

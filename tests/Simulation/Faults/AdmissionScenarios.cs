@@ -1,0 +1,145 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Oracles;
+
+namespace PgCluster.Tests.Simulation.Faults;
+
+/// <summary>Scenarios for the right to write: forced failovers, the promises of leader.failsafe, and the cluster's policy.</summary>
+internal static class AdmissionScenarios
+{
+    private static readonly ClusterSetup Shipped = ClusterSetup.Shipped();
+    private static readonly ClusterSetup Manual =
+        ClusterSetup.Of(3, Shipped.Config.Synchronous, failover: new() { Mode = FailoverMode.Manual });
+
+    public static IEnumerable<Regression> All =>
+    [
+        new(Shipped, new("forced-failover-beside-a-running-primary", scene => ForceAsync(scene, []))),
+        new(Manual, new("forced-failover-beside-an-unguarded-primary", scene => ForceAsync(scene, []))),
+        new(Manual, new("forced-failover-to-a-standby-that-is-cut-off", scene => ForceAsync(scene, [scene.Cluster["pg2"]]))),
+        new(ClusterSetup.Shipped(2), new("forced-failover-to-the-last-leader", RevertNewPrimaryAsync) { DestroysState = true }),
+        new(Shipped, new("etcd-restored-with-a-revision-bump", BumpAsync)),
+        new(Shipped.With("pg1", Lengthen), Catalogue.Named("cut-from-etcd") with { Name = "leader-with-a-longer-lease" }),
+        new(
+            Shipped.With(new() { Failsafe = true }).With("pg1", Lengthen),
+            new("leader-with-a-longer-lease-loses-its-standbys", LoseStandbysAsync)),
+        new(SafetyScenarios.Asynchronous.With(Shipped.Config.Leader), new("loss-during-an-outage-of-etcd", LoseUnrecordedAsync)),
+        new(SafetyScenarios.ProtectedPair, new("suspended-primary-lost-in-mode-protection", LoseSuspendedAsync)),
+        new(Shipped, new("primary-hangs-without-etcd", HangWithoutEtcdAsync)),
+        new(Shipped, new("primary-hangs-while-no-node-has-etcd", HangDuringOutageAsync)),
+        new(Shipped, new("etcd-stops-after-a-handoff", LoseEtcdAfterHandoffAsync)),
+        new(Shipped.With("pg2", Asynchronous), new("failover-to-a-node-with-another-file", ChangePolicyAsync)),
+    ];
+
+    private static ClusterConfig Lengthen(ClusterConfig config) => config with { Leader = config.Leader with { Ttl = Seconds(30) } };
+
+    private static ClusterConfig Asynchronous(ClusterConfig config) =>
+        config with { Synchronous = new() { Mode = SynchronousMode.Performance } };
+
+    /// <summary>The second attempt is that of a client that does not check for the old primary. The agents must refuse it.</summary>
+    private static Task ForceAsync(Scene scene, Node[] alsoCutOff) => scene.SparingPrimaryAsync(() => NetworkFaults.CutOffAsync(
+        scene with
+        {
+            HoldAsync = async () =>
+            {
+                await scene.WaitAsync(Seconds(25), Seconds(30));
+                await scene.Cluster.Operator.FailOverAsync(new() { Force = true, Target = "pg2" });
+                await scene.Cluster.Operator.RunAsync(async (scope, _) =>
+                {
+                    await using var held = await scope.Store.AcquireLockAsync(
+                        new StoreKeys(scope.Config.Etcd.PrimaryKey).Lock, LockHolder.FromJson(""), Seconds(30), Seconds(1), default);
+                    var decision = new OperationDecision("unchecked", DecisionState.Running, "pg1", "pg2");
+                    await scope.Store.PutAsync(StoreKeys.Operation, decision.ToJson(), null, default);
+                    return (await scope.Peers.Node("pg2").PromoteAsync(new(decision.Id, held.Key, held.CreateRevision), default)).Timeline;
+                });
+            },
+        },
+        [scene.Cluster.Etcd.Host, scene.Cluster.Operator.Host, .. alsoCutOff.Select(n => n.Host)]));
+
+    private static async Task RevertNewPrimaryAsync(Scene scene)
+    {
+        var next = scene.Cluster["pg2"];
+        var old = next.Server.Files with { };
+        await scene.WaitAsync(Seconds(3), Seconds(5));
+        await HostFaults.WhileOffAsync(scene.Victim, async () =>
+        {
+            await scene.WaitAsync(Seconds(5), Seconds(6));
+            await HostFaults.WhileOffAsync(next, () => Task.FromResult(next.Server.Disk.Files = old));
+        });
+    }
+
+    private static Task BumpAsync(Scene scene)
+    {
+        scene.Cluster.Etcd.RevisionBump = 1_000_000;
+        return Regression.RestoreBeforeFailoverAsync(scene);
+    }
+
+    private static Task LoseStandbysAsync(Scene scene) => scene.WhileAsync("cut-from-etcd", async () =>
+    {
+        await scene.WaitAsync(Seconds(40), Seconds(45));
+        await NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, scene.HoldAsync);
+    });
+
+    private static Task LoseUnrecordedAsync(Scene scene) => scene.WhileAsync("cut-from-etcd", async () =>
+    {
+        scene.Others.ToList().ForEach(standby => standby.Server.Lag = Seconds(30));
+        await scene.WaitAsync(Seconds(22), Seconds(27));
+        scene.Others.ToList().ForEach(standby => standby.Server.Lag = TimeSpan.Zero);
+        await HostFaults.WhileOffAsync(scene.Victim, scene.HoldAsync);
+    });
+
+    private static async Task LoseSuspendedAsync(Scene scene)
+    {
+        await scene.Cluster.Operator.SuspendAsync(new() { Node = scene.Victim.Name });
+        await HostFaults.WhileOffAsync(scene.Victim, scene.HoldAsync);
+    }
+
+    private static Task HangWithoutEtcdAsync(Scene scene) => scene.WhileAsync("cut-from-etcd", async () =>
+    {
+        await scene.WaitAsync(Seconds(3), Seconds(4));
+        await scene.WhileAsync("server-hangs", new Progress(scene.Cluster, [scene.Victim]).VerifyAsync);
+    });
+
+    /// <summary>No standby can be elected, so stopping the primary would only prolong the outage.</summary>
+    private static Task HangDuringOutageAsync(Scene scene) =>
+        scene.SparingPrimaryAsync(() => scene.WhileAsync("etcd-without-quorum", async () =>
+        {
+            await scene.WaitAsync(Seconds(3), Seconds(4));
+            await scene.WhileAsync("server-hangs", scene.HoldAsync);
+            await scene.WaitAsync(Seconds(10), Seconds(12));
+        }));
+
+    private static Task LoseEtcdAfterHandoffAsync(Scene scene) => scene.SparingPrimaryAsync(async () =>
+    {
+        await scene.Victim.ReloadAgentAsync();
+        await scene.WaitAsync(Ms(500), Seconds(1));
+        await scene.WhileAsync("etcd-without-quorum", scene.HoldAsync);
+    });
+
+    private static async Task ChangePolicyAsync(Scene scene)
+    {
+        await scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
+        await ExpectAsync(commitsWait: true, "a failover");
+        await EditAsync("pg1", Asynchronous(Shipped.Config));
+        await ExpectAsync(commitsWait: true, "an edit on one standby");
+        await EditAsync("pg3", Asynchronous(Shipped.Config));
+        await ExpectAsync(commitsWait: false, "an edit on every node");
+        await EditAsync("pg2", Shipped.Config);
+        await ExpectAsync(commitsWait: true, "an edit on the leader");
+
+        Task EditAsync(string node, ClusterConfig file)
+        {
+            scene.Cluster[node].Configs.Add(file);
+            return scene.Cluster[node].ReloadAgentAsync();
+        }
+
+        async Task ExpectAsync(bool commitsWait, string after)
+        {
+            await scene.WaitAsync(Seconds(15), Seconds(16));
+            if (scene.Cluster.Records.Policy is not { Primary: "pg2" } policy || (policy.Count > 0) != commitsWait)
+            {
+                scene.World.Fail($"wrong policy after {after}: {scene.Cluster.Records.Policy?.ToJson()}");
+            }
+        }
+    }
+}
