@@ -162,6 +162,11 @@ internal sealed class PlaygroundManager
 
         progress.Report("Creating the data directories");
         var config = PlaygroundFiles.NewCluster(run.State, run.Paths, run.Programs, settings);
+        if (config.Synchronous.Mode == SynchronousMode.Performance)
+        {
+            await run.SaveAsync(state => state with { Synchronous = false }, cancellationToken);
+        }
+
         await MakeServersAsync(run, launcher.StartsAgents ? config.Synchronous.Mode : SynchronousMode.Manual, progress, cancellationToken);
 
         progress.Report("Starting the poolers");
