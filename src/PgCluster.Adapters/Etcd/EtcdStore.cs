@@ -84,7 +84,7 @@ internal sealed class EtcdStore : IClusterStore
     public async Task<long> PutAsync(string key, string value, IStoreLease? lease, CancellationToken cancellationToken)
     {
         var write = await WriteAsync([new StoreOperation.Put(key, value, lease)], [], _ => true, cancellationToken);
-        return write.After?[key].ModRevision ?? write.Revision;
+        return write.Revision;
     }
 
     public async Task<bool> DeleteAsync(string key, CancellationToken cancellationToken)

@@ -7,7 +7,7 @@ namespace PgCluster.Adapters.Etcd;
 
 /// <summary>What a guarded write came to.</summary>
 /// <param name="Written">True when the operations were done, now or by an earlier try of the same call.</param>
-/// <param name="Revision">The store's revision after it.</param>
+/// <param name="Revision">See <see cref="StoreCommit"/>.</param>
 /// <param name="After">The keys as they are after it; null when etcd confirmed the write.</param>
 internal sealed record GuardedWrite(bool Written, long Revision, KeySnapshot? After);
 
@@ -69,7 +69,8 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
                 {
                     case WriteVerdict.Done:
                     case WriteVerdict.SameEffect when conditions.Count == 0:
-                        return new GuardedWrite(true, snapshot.Revision, snapshot);
+                        var put = operations.OfType<StoreOperation.Put>().FirstOrDefault();
+                        return new GuardedWrite(true, put is null ? snapshot.Revision : snapshot[put.Key].ModRevision, snapshot);
                     case WriteVerdict.SameEffect or WriteVerdict.Unknown when conditions.Count > 0:
                         throw new PgClusterException(
                             Reason.StoreUnavailable,

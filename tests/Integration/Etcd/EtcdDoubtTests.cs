@@ -96,10 +96,17 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
     public async Task A_conditional_write_under_our_lease_whose_answer_was_lost_is_recognised()
     {
         await using var lease = await Store.GrantLeaseAsync(TimeSpan.FromSeconds(60), Token);
-        var write = await WriteAsync(
+        await using var other = new EtcdStore(
+            Store.Client.Options with { Endpoints = [fixture.Server.Members[0].ClientUrl] }, TimeProvider.System, NullLogger.Instance);
+        var writing = WriteAsync(
             [new StoreOperation.Put("/leader", "me", lease)], [new StoreCondition.Absent("/leader")], _cutter.LoseResponses, lease.Id);
+        await Poll.UntilAsync("etcd has applied the write", async () => await other.GetAsync("/leader", Token) is not null);
+        await other.PutAsync("/later", "", null, Token);
+
+        var (write, key) = (await writing, await other.GetAsync("/leader", Token));
+
         Assert.True(write.Written);
-        Assert.Equal(1, (await Store.GetAsync("/leader", Token))!.Version);
+        Assert.Equal((1, write.Revision), (key!.Version, key.ModRevision));
     }
 
     [Fact]

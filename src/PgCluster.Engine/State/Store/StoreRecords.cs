@@ -20,7 +20,7 @@ internal sealed record StoreSnapshot(IReadOnlyList<StoreEntry> Entries, StoreLoc
 
 /// <summary>What a transaction did.</summary>
 /// <param name="Succeeded">True when every condition held and the operations were done.</param>
-/// <param name="Revision">The store's revision after it.</param>
+/// <param name="Revision">The mod revision of the keys that it has put; otherwise a revision of the store after it.</param>
 internal sealed record StoreCommit(bool Succeeded, long Revision);
 
 /// <summary>A condition of a transaction.</summary>
