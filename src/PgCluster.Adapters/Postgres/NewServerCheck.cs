@@ -74,7 +74,7 @@ internal sealed class NewServerCheck(ServerInstance server)
                     + $"mount it first"
             : OsAccount.IsRoot && server.Owner is null
                 ? $"{directory} or its parent belongs to root, and PostgreSQL cannot run as root; chown it to the PostgreSQL user"
-            : Directory.Exists(directory) && !WriteAccess.IsGranted(directory, server.Owner) && BackupLocation.OfData(directory).Stays
+            : Directory.Exists(directory) && !PathAccess.CanWrite(directory, server.Owner) && BackupLocation.OfData(directory).Stays
                 ? $"the PostgreSQL user cannot write to {directory}; chown it to that user"
             : CopyObstacle.OfNode(directory);
     }

@@ -12,10 +12,10 @@ internal sealed class OutsideFiles(string dataDirectory, string home = "")
     private readonly string _data = RealPath.Of(dataDirectory);
 
     /// <summary>True when the server's user can create and rename entries in the parent of the data directory.</summary>
-    internal bool ParentIsWritable => Path.GetDirectoryName(_data) is { } parent && WriteAccess.IsGranted(parent, Owner);
+    internal bool ParentIsWritable => Path.GetDirectoryName(_data) is { } parent && PathAccess.CanWrite(parent, Owner);
 
     /// <summary>False when neither the parent nor the home directory is writable.</summary>
-    internal bool HasRoom => ParentIsWritable || (Home is { Length: > 0 } directory && WriteAccess.IsGranted(directory, Owner));
+    internal bool HasRoom => ParentIsWritable || (Home is { Length: > 0 } directory && PathAccess.CanWrite(directory, Owner));
 
     private OsAccount? Owner => Directory.Exists(_data) ? OsAccount.ToActAs(_data) : null;
 

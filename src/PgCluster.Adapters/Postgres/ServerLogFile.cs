@@ -20,7 +20,7 @@ internal static class ServerLogFile
         }
 
         var owner = Directory.Exists(node.DataDirectory) ? OsAccount.ToActAs(node.DataDirectory) : null;
-        return Rotated(cluster, node, root) is { } file && WriteAccess.CanAppend(file, owner) ? file : Outside(node.DataDirectory);
+        return Rotated(cluster, node, root) is { } file && PathAccess.CanAppend(file, owner) ? file : Outside(node.DataDirectory);
     }
 
     /// <summary>The same, unless the running server was started with another of the default files, as by an earlier version.</summary>
@@ -38,7 +38,7 @@ internal static class ServerLogFile
 
     /// <summary>The default where the server has no place in /var/log/postgresql.</summary>
     internal static string Outside(string dataDirectory) => Path.TrimEndingDirectorySeparator(dataDirectory) + ".log" is var beside
-        && (File.Exists(beside) || !Directory.Exists(dataDirectory) || WriteAccess.CanAppend(beside, OsAccount.ToActAs(dataDirectory)))
+        && (File.Exists(beside) || !Directory.Exists(dataDirectory) || PathAccess.CanAppend(beside, OsAccount.ToActAs(dataDirectory)))
             ? beside
             : new OutsideFiles(dataDirectory).PathOf("log");
 

@@ -40,7 +40,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
     internal async Task<NextStart> CompareAsync(Func<string, Task<string?>> ask, CancellationToken cancellationToken)
     {
         var (obstacles, differences) = (new List<string>(), new List<string>());
-        if (!WriteAccess.CanAppend(options.LogFile, owner))
+        if (!PathAccess.CanAppend(options.LogFile, owner))
         {
             obstacles.Add($"the PostgreSQL user cannot write to the log file {options.LogFile}");
         }
@@ -55,7 +55,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
             var running = JsonElement.Parse(await ask(RunningSql) ?? "{}");
             foreach (var (name, now) in running.EnumerateObject().Select(setting => (setting.Name, setting.Value.GetString()!)))
             {
-                var next = name != "config_file" ? (await ReadAsync(name, cancellationToken)).Output.TrimEnd('\n')
+                var next = name != "config_file" ? await ReadValueAsync(name, cancellationToken)
                     : configFile.Length > 0 ? configFile
                     : Path.Combine(options.DataDirectory, "postgresql.conf");
                 if (name is not ("data_directory" or "config_file" or "hba_file"))
@@ -72,6 +72,14 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
                     (name == "data_directory" || !File.Exists(next) ? obstacles : differences)
                         .Add($"{name} would be {next}, but the running server uses {now}");
                 }
+            }
+
+            var prerequisites = new StartPrerequisites(
+                options.DataDirectory, owner, name => ReadValueAsync(name, cancellationToken),
+                () => FindLibraryDirectoryAsync(cancellationToken));
+            await foreach (var unmet in prerequisites.FindObstaclesAsync())
+            {
+                obstacles.Add(unmet);
             }
 
             var unread = running.TryGetProperty("data_directory", out _) ? null : $"SQL role {options.User} is not a member of pg_monitor";
@@ -120,6 +128,16 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
         return ListenAddresses.Excludes(addresses, options.Host)
             ? $"listen_addresses is '{addresses}', so the server would not be reachable at {options.Host}"
             : null;
+    }
+
+    private async Task<string> ReadValueAsync(string setting, CancellationToken cancellationToken) =>
+        (await ReadAsync(setting, cancellationToken)).Output.TrimEnd('\n');
+
+    private async Task<string> FindLibraryDirectoryAsync(CancellationToken cancellationToken)
+    {
+        var command = new ProgramCommand(Path.Combine(binDirectory, "pg_config"), ["--pkglibdir"]) { WorkingDirectory = "/" };
+        return (await ProgramRunner.RunCheckedAsync(
+            command with { Account = owner }, Reason.MissingProgram, NodeInspection.StepTimeout, time, cancellationToken)).Trim();
     }
 
     /// <summary>15 for "postgres (PostgreSQL) 15.14"; null for any other output.</summary>

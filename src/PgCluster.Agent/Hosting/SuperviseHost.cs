@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Agent.Pacemaker;
+using PgCluster.Agent.Services;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
 
@@ -12,6 +13,11 @@ internal static class SuperviseHost
     public static async Task<int> RunAsync(LoadedConfig loaded, string nodeName, bool rehearses, CancellationToken cancellationToken)
     {
         nodeName = loaded.Config.NodeNamed(nodeName);
+        if (rehearses && AgentInspector.FindUnreadablePaths(loaded.Config) is { } fault)
+        {
+            throw new PgClusterException(Reason.InvalidConfiguration, $"the new agent of {nodeName} would fail: {fault}");
+        }
+
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();

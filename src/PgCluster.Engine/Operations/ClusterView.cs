@@ -73,7 +73,9 @@ internal sealed record ClusterView
 
     /// <summary>The evidence for a check that found no primary: the role and state of each node.</summary>
     public string NoPrimaryEvidence =>
-        "no node runs as a primary: " + string.Join(
+        (Nodes.FirstOrDefault(n => n.Postgres is { Role: NodeRole.Primary, RefusesAgent: true }) is { } closed
+            ? $"the primary {closed.Name} rejects its agent's login, and may still serve clients: "
+            : "no node runs as a primary: ") + string.Join(
             "; ",
             Nodes.Select(n => $"{n.Name} is {n.Node.Role} {n.Node.State}{(n.Node.Evidence.Length == 0 ? "" : $", {n.Node.Evidence}")}"));
 

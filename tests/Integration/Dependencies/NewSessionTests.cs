@@ -29,6 +29,8 @@ public sealed class NewSessionTests
         await lab.SqlAsync("pg01", "SELECT pg_reload_conf()");
 
         await lab.UntilCheckAsync("NewSessions", CheckStatus.Failed, "pg_hba.conf");
+        await lab.ReloadAsync("pg01");
+        await lab.UntilCheckAsync("OnePrimary", CheckStatus.Failed, "pg01 rejects its agent's login");
         await Task.Delay(lab.Config.Health.FailoverTimeout * 1.5, ClusterLab.Token);
 
         await lab.AssertNoFailoverAsync();

@@ -73,11 +73,12 @@ public sealed class RestartTests(FastLeaderLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
-        Break(primary);
         var request = new RestartRequest { Nodes = [primary], Actor = "it@here" };
         await using var meter = await lab.StartWritersAsync(8);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        Break(primary);
 
-        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.NeedsOperator, Reason.PostgresUnavailable), (report.Outcome, report.ErrorReason));
         await Poll.UntilAsync(

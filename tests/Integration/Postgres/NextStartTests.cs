@@ -59,6 +59,31 @@ public sealed class NextStartTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_files_that_the_next_start_needs_are_checked()
+    {
+        var options = await _lab.CreatePrimaryAsync("pg01");
+        var server = _lab.Open(options);
+        await server.Process.StartAsync(Token);
+        Assert.Empty(await ObstaclesAsync("shared_preload_libraries = 'auto_explain, \"$libdir/pg_stat_statements\", pg_prewarm.so'"));
+
+        File.SetUnixFileMode(options.DataDirectory, Private | UnixFileMode.UserExecute | UnixFileMode.OtherExecute);
+        var obstacles = await ObstaclesAsync(
+            "unix_socket_directories = '/missing'", "ssl = on", $"ssl_key_file = '{PostgresBinaries.Find(null)}/psql'",
+            "shared_preload_libraries = 'auto_explain, \"pg_prewarm,plpgsql\"'", "session_preload_libraries = absent");
+
+        string[] expected = ["mode 0700", "/missing", "server.crt", "mode 0600", "pg_prewarm,plpgsql", "absent"];
+        Assert.Equal(expected, obstacles.Select(text => expected.Last(word => text.Contains(word, StringComparison.Ordinal))));
+
+        async Task<IReadOnlyList<string>> ObstaclesAsync(params string[] lines)
+        {
+            await File.AppendAllLinesAsync(Path.Combine(options.DataDirectory, "postgresql.conf"), lines, Token);
+            var start = (await server.Setup.SurveyAsync([], Token)).NextStart!;
+            Assert.Null(start.Unread);
+            return start.Obstacles;
+        }
+    }
+
+    [Fact]
     public async Task A_new_node_that_would_listen_on_localhost_only_gets_no_base_backup()
     {
         var primary = await _lab.CreatePrimaryAsync("pg01");

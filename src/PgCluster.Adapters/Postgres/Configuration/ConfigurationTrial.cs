@@ -22,7 +22,7 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
         {
             var accessFile = files.Access is null ? null : await settings.ReadConfiguredAsync("hba_file", cancellationToken);
             if (new[] { server.MainConfigFile, accessFile }.OfType<string>().Select(Path.GetDirectoryName)
-                .FirstOrDefault(directory => !WriteAccess.IsGranted(directory!, server.Owner)) is { } closed)
+                .FirstOrDefault(directory => !PathAccess.CanWrite(directory!, server.Owner)) is { } closed)
             {
                 return new($"the PostgreSQL user cannot write to the directory {closed}");
             }

@@ -28,7 +28,7 @@ internal static class AgentCheckup
         null => [NotChecked(File, node)],
         { FileError: { } error } =>
         [
-            new(File, CheckStatus.Failed, $"the agent of {node} would not start again: {error}", $"correct the file on {node}",
+            new(File, CheckStatus.Failed, $"the agent of {node} would fail after a restart: {error}", $"correct the file on {node}",
                 Reason.InvalidConfiguration),
         ],
         var agent => agent.EditedOptions.Select(option => new PreflightCheck(

@@ -235,6 +235,9 @@ internal static class Checkup
                     "StandbyStreams", CheckStatus.Failed, $"{node.Name} is not a standby: {status.Evidence}",
                     "stop PostgreSQL on this node unless it is the leader",
                     Reason.SplitBrain),
+                _ when node.Postgres is { RefusesAgent: true } => new(
+                    "StandbyStreams", CheckStatus.Failed, $"PostgreSQL on {node.Name} rejects its agent: {status.Evidence}",
+                    "check max_connections, pg_hba.conf and postgres.password_file", Reason.PostgresUnavailable),
                 _ => new(
                     "StandbyStreams", CheckStatus.Failed, $"{node.Name} is {status.State}: {status.Evidence}",
                     "the agent repairs this automatically; if that takes more than a minute, check the agent log and the server log",

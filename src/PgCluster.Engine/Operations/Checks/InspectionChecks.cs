@@ -118,7 +118,7 @@ internal static class InspectionChecks
         if (inspection.ConfigurationUnread is { } why)
         {
             yield return new(Files, CheckStatus.Warning, $"the configuration files of {node} were not checked completely: {why}",
-                "the agent's role must be able to read pg_file_settings and pg_hba_file_rules; "
+                "correct that error; if permission is denied, the agent's role cannot read pg_file_settings or pg_hba_file_rules, and "
                     + "docs/how-to/configure.md has the GRANT statements");
         }
     }

@@ -28,7 +28,7 @@ internal sealed record NodeInspection(
 }
 
 /// <summary>What the agent's next start or reload would find.</summary>
-/// <param name="FileError">Why its configuration file would not load; null if it would.</param>
+/// <param name="FileError">Why its configuration file, or a file that it names, would not load; null if all would.</param>
 /// <param name="EditedOptions">The options of the <see cref="ClusterPolicy"/> that have changed in the file since it was loaded.</param>
 /// <param name="LookupFaults">The host names that it cannot resolve now.</param>
 internal sealed record AgentInspection(string? FileError, IReadOnlyList<string> EditedOptions, IReadOnlyList<string> LookupFaults);

@@ -1,0 +1,79 @@
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Checks the files that a starting server needs after the point at which postgres -C exits.</summary>
+/// <param name="read">Returns a setting as the next start would have it.</param>
+/// <param name="findLibraryDirectory">Returns what $libdir stands for.</param>
+internal sealed class StartPrerequisites(
+    string dataDirectory, OsAccount? owner, Func<string, Task<string>> read, Func<Task<string>> findLibraryDirectory)
+{
+    private const UnixFileMode TooOpen =
+        UnixFileMode.GroupWrite | UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
+
+    private static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file"];
+    private static readonly string[] LibraryLists = ["shared_preload_libraries", "session_preload_libraries"];
+
+    internal async IAsyncEnumerable<string> FindObstaclesAsync()
+    {
+        if (IsTooOpen(dataDirectory))
+        {
+            yield return $"the data directory {dataDirectory} must have mode 0700 or 0750";
+        }
+
+        if (!PathAccess.CanWrite(InData("pg_wal"), owner))
+        {
+            yield return $"the PostgreSQL user cannot write to {InData("pg_wal")}";
+        }
+
+        // A name with @ is an abstract socket.
+        foreach (var directory in Items(await read("unix_socket_directories"))
+            .Where(name => !name.StartsWith('@') && !PathAccess.CanWrite(InData(name), owner)))
+        {
+            yield return $"the PostgreSQL user cannot create a socket in {directory} (unix_socket_directories)";
+        }
+
+        foreach (var setting in await read("ssl") == "on" ? TlsFiles : [])
+        {
+            var file = await read(setting);
+            if (file.Length > 0 && !PathAccess.CanRead(InData(file), owner))
+            {
+                yield return $"the PostgreSQL user cannot read {InData(file)} ({setting})";
+            }
+            else if (setting == "ssl_key_file" && IsTooOpen(InData(file)))
+            {
+                yield return $"{InData(file)} ({setting}) must have mode 0600, or 0640 if root owns it";
+            }
+        }
+
+        foreach (var setting in LibraryLists)
+        {
+            foreach (var library in await FindMissingLibrariesAsync(Items(await read(setting))))
+            {
+                yield return $"the library {library} ({setting}) is not installed";
+            }
+        }
+    }
+
+    private static bool IsTooOpen(string path) =>
+        !OperatingSystem.IsWindows() && Path.Exists(path) && (File.GetUnixFileMode(path) & TooOpen) != 0;
+
+    /// <summary>The items of a list setting. A comma within double quotes is part of its item.</summary>
+    private static string[] Items(string list) => string.Concat(list.Split('"').Select((s, i) => i % 2 == 0 ? s.Replace(',', '\n') : s))
+        .Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+
+    private string InData(string path) => Path.Combine(dataDirectory, path);
+
+    private async Task<IEnumerable<string>> FindMissingLibrariesAsync(string[] libraries)
+    {
+        if (libraries.Length == 0)
+        {
+            return [];
+        }
+
+        var (libdir, path) = (await findLibraryDirectory(), (await read("dynamic_library_path")).Split(':'));
+        return libraries.Where(name => !path.Select(directory => Path.Combine(directory, name)).Append(name)
+            .Select(file => InData(file.Replace("$libdir", libdir, StringComparison.Ordinal)))
+            .Any(file => PathAccess.CanRead(file + ".so", owner) || File.Exists(file)));
+    }
+}
