@@ -123,8 +123,9 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         }
         else
         {
+            // The wait ends before the step's timeout, so that the error names the holder.
             _lock = await Store.AcquireLockAsync(
-                Keys.Lock, new LockHolder(Actor, Purpose), Options.LockTtl, Options.LockTimeout, cancellationToken);
+                Keys.Lock, new LockHolder(Actor, Purpose), Options.LockTtl, Options.LockTimeout * 0.9, cancellationToken);
             _token = new OperationToken(Plan.Id, _lock.Key, _lock.CreateRevision);
         }
 

@@ -36,6 +36,11 @@ public sealed class ClusterRecordTests
         await File.WriteAllTextAsync(lab.Info.ConfigFile, text.Replace("availability", "protection", StringComparison.Ordinal), Token);
         await lab.UntilCheckAsync("AgentConfiguration", CheckStatus.Warning, "synchronous.mode");
 
+        await File.WriteAllTextAsync(lab.Info.ConfigFile, text.Replace(lab.Info.PasswordFile, "/missing", StringComparison.Ordinal), Token);
+        await lab.UntilCheckAsync("AgentConfiguration", CheckStatus.Failed, "/missing (postgres.password_file)");
+        var agent = (await lab.Cluster.Daemons.ListAsync(Token)).Daemons.First(d => d.Name.Contains("supervise", StringComparison.Ordinal));
+        Assert.Contains("/missing", (await lab.Cluster.Daemons.RehearseAsync(agent, Token)).Detail, StringComparison.Ordinal);
+
         await File.AppendAllTextAsync(lab.Info.ConfigFile, "\nmisspelled = 1\n", Token);
         await lab.UntilCheckAsync("AgentConfiguration", CheckStatus.Failed, "misspelled");
     }
@@ -83,5 +88,19 @@ public sealed class ClusterRecordTests
         await lab.UntilRecordedAsync([], "election", "the records in etcd are outdated");
         await lab.PowerOnAsync("pg01");
         await lab.EveryNodeHasAsync("unreplicated", 10);
+    }
+
+    [Fact]
+    public async Task A_change_of_a_member_that_cannot_acquire_the_lock_names_its_holder()
+    {
+        await using var lab = await PrivateLab.StartAsync(1);
+        var change = await lab.Cluster.PrepareAsync(new SetNodeRequest { Name = "pg01", Weight = 5 }, Token);
+        await using var held = await lab.Store.AcquireLockAsync(
+            new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new("dba", "repair"), Poll.Budget, Poll.Budget, Token);
+
+        var report = await change.RunAsync(null, Token);
+
+        Assert.Equal(Reason.LockHeld, report.ErrorReason);
+        Assert.Contains("dba", report.Error, StringComparison.Ordinal);
     }
 }

@@ -14,6 +14,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     private readonly string _key = StoreKeys.Members + name;
     private StoreEntry? _before;
     private long _written;
+    private IReadOnlyList<NodeReport> _reportsBefore = [];
 
     protected override string Purpose => $"{Plan.Kind} {name}";
 
@@ -68,6 +69,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     {
         var entry = await Store.GetAsync(_key, cancellationToken);
         var record = change(MemberRecord.FromJson(entry?.Value) ?? new MemberRecord());
+        _reportsBefore = await Store.GetReportsAsync(cancellationToken);
         var json = record.ToJsonOver(entry?.Value);
         _before = _written == 0 ? entry : _before;
         var commit = await Store.CommitAsync(
@@ -163,9 +165,9 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
 
     private async Task<string> AgentsAsync(string[] agents, TimeSpan budget, CancellationToken cancellationToken)
     {
-        // An agent that is down reads the members when it starts.
-        var speaking = (await Store.GetReportsAsync(cancellationToken)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal)
-            .ToArray();
+        // An agent that is down reads the members when it starts. One that is loading them has no report for a moment.
+        var speaking = (await Store.GetReportsAsync(cancellationToken)).Concat(_reportsBefore).Select(r => r.Name)
+            .Intersect(agents, StringComparer.Ordinal).ToArray();
         await UntilAsync(
             budget,
             reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal)
