@@ -45,9 +45,11 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
         }
     }
 
-    public async Task AbortBaseBackupsAsync(CancellationToken cancellationToken)
+    public async Task TerminateWalSendersAsync(IReadOnlyList<string> standbys, CancellationToken cancellationToken)
     {
-        var senders = ((await db.AskIfRunningAsync(BackupWalSenders, cancellationToken))?.Split(' ') ?? [])
+        var sql = BackupWalSenders
+            + string.Concat(standbys.Select(name => $" OR w.application_name = '{name.Replace("'", "''", StringComparison.Ordinal)}'"));
+        var senders = ((await db.AskIfRunningAsync(sql, cancellationToken))?.Split(' ') ?? [])
             .Select(pid => ProcessIdentity.Find(int.Parse(pid, CultureInfo.InvariantCulture))).OfType<ProcessIdentity>().ToList();
 
         // If the client does not read, the first signal leaves the sender blocked in writing its error message.

@@ -70,7 +70,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
-        await AbortBaseBackupsAsync(status, cancellationToken);
+        await TerminateWalSendersAsync(status, LaggingNodes(status, target), cancellationToken);
         var shutdown = await _node.Server.Process.StopAsync(mode, cancellationToken);
         await _node.MarkDeposedAsync();
 
@@ -198,9 +198,16 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         return await _node.Server.Setup.DiscardNewAsync(operation.Id, cancellationToken);
     }
 
-    private Task AbortBaseBackupsAsync(PostgresStatus status, CancellationToken cancellationToken) =>
-        status.Standbys.Any(s => s.State == "backup" || _node.Config.Nodes.All(n => n.Name != s.Name))
-            ? _node.Server.Queries.AbortBaseBackupsAsync(cancellationToken)
+    /// <summary>A shutdown checkpoint waits until every WAL sender has written all WAL to its socket, whose buffer may be full.</summary>
+    private string[] LaggingNodes(PostgresStatus status, string target) =>
+    [
+        .. status.Standbys.Where(s => s.Name != target && s.SentLsn?.BytesBehind(status.Lsn ?? Lsn.Zero) > 128 << 10)
+            .Select(s => s.Name).Intersect(_node.Config.Nodes.Select(n => n.Name)),
+    ];
+
+    private Task TerminateWalSendersAsync(PostgresStatus status, string[] standbys, CancellationToken cancellationToken) =>
+        standbys.Length > 0 || status.Standbys.Any(s => s.State == "backup" || _node.Config.Nodes.All(n => n.Name != s.Name))
+            ? _node.Server.Queries.TerminateWalSendersAsync(standbys, cancellationToken)
             : Task.CompletedTask;
 
     /// <summary>Throws unless the cluster is new, that is, etcd has no record of it or of a leader.</summary>
@@ -298,7 +305,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
         // Do not use the caller's token from here on: once the server is told to stop, it must be started again.
         await _node.Jobs.CancelAsync("an operator requested a restart");
-        await AbortBaseBackupsAsync(status, CancellationToken.None);
+        await TerminateWalSendersAsync(status, [], CancellationToken.None);
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
         await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);

@@ -32,10 +32,10 @@ internal interface IServerQueries
     Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Terminates the WAL senders that stream WAL for a base backup. A shutdown aborts the backup anyway, but would first wait for them.
+    /// Terminates the WAL senders of these standbys, and those that stream WAL for a base backup. A shutdown would wait for them.
     /// Does nothing if the server does not respond.
     /// </summary>
-    Task AbortBaseBackupsAsync(CancellationToken cancellationToken);
+    Task TerminateWalSendersAsync(IReadOnlyList<string> standbys, CancellationToken cancellationToken);
 
     /// <summary>Terminates these sessions (pg_terminate_backend), and returns how many existed.</summary>
     Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken);

@@ -15,14 +15,16 @@ public sealed class SlowReaderTests(ClusterLab lab)
 {
     private static CancellationToken Token => ClusterLab.Token;
 
-    [Fact]
-    public async Task A_node_is_not_waited_for()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_node_is_not_waited_for(bool socketIsFull)
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
 
         // The one name of a node that no commit waits for.
-        var report = await FailOverPastAsync(primary, reader: primary);
+        var report = await FailOverPastAsync(primary, reader: primary, socketIsFull);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, string.Join(" | ", report.Steps));
         var old = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == primary);
@@ -43,7 +45,7 @@ public sealed class SlowReaderTests(ClusterLab lab)
         Assert.Equal(primary, await lab.PrimaryAsync());
     }
 
-    private async Task<OperationReport> FailOverPastAsync(string primary, string reader)
+    private async Task<OperationReport> FailOverPastAsync(string primary, string reader, bool fillsSocket = false)
     {
         var config = ClusterConfiguration.Load(
             lab.Info.ConfigFile,
@@ -62,6 +64,12 @@ public sealed class SlowReaderTests(ClusterLab lab)
         {
             await Poll.UntilAsync($"{reader} streams from {primary}", () => StreamsAsync(primary, reader));
             ProcessIdentity.Find(receiver.Id)!.Value.Signal(UnixSignal.Stop);
+            if (fillsSocket)
+            {
+                await lab.SqlAsync(primary, "SELECT pg_logical_emit_message(true, 'it', repeat('x', 12000000))::text");
+                await lab.UntilReplayedAsync();
+            }
+
             var report = await operation.RunAsync(null, Token);
             await lab.WaitUntilSoundAsync();
             return report;

@@ -62,7 +62,7 @@ internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplic
 
     public Task WatchInheritedWalAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public Task AbortBaseBackupsAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task TerminateWalSendersAsync(IReadOnlyList<string> standbys, CancellationToken cancellationToken) => Task.CompletedTask;
 
     public Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
