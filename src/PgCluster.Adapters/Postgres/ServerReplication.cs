@@ -72,7 +72,7 @@ internal sealed class ServerReplication(
                 var state = (ProcessIdentity.Find(look.StartupPid), settings.ReadWriteTime());
                 var standby = await UpstreamDetachment.WaitAsync(connection, look, _detached == state, server.Time, cancellationToken)
                     ?? throw server.Unavailable("could not be detached from its upstream server: it is no longer a standby");
-                _detached = state;
+                _detached = standby.IsStalled ? default : state;
                 if (await unreplayed.FindEndAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken) is { } end)
                 {
                     standby = standby with { ReceivedLsn = end };

@@ -17,6 +17,8 @@ internal sealed class UpstreamDetachment
     // How long the startup process gets to end the receiver itself, which keeps an error out of the log.
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(20);
 
+    private static readonly TimeSpan StalledAfter = TimeSpan.FromMilliseconds(300);
+
     private readonly NpgsqlConnection _connection;
     private readonly TimeProvider _time;
     private readonly ProcessIdentity _startup;
@@ -24,6 +26,7 @@ internal sealed class UpstreamDetachment
     private StandbySnapshot _look;
     private ProcessSleep _before;
     private bool _oneSleep;
+    private bool _isStalled;
 
     private UpstreamDetachment(
         NpgsqlConnection connection, TimeProvider time, ProcessIdentity startup, StandbySnapshot look, ProcessSleep sleep)
@@ -49,7 +52,10 @@ internal sealed class UpstreamDetachment
         }
 
         var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
-        return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), detachment._look.Received, detachment._look.Replayed);
+        return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), detachment._look.Received, detachment._look.Replayed)
+        {
+            IsStalled = detachment._isStalled,
+        };
     }
 
     /// <summary>Waits until the startup process has read its configuration again.</summary>
@@ -90,7 +96,7 @@ internal sealed class UpstreamDetachment
     private async Task<bool> WaitUntilReadAgainAsync(Func<bool> isEnough, CancellationToken cancellationToken)
     {
         Lsn? replayed = null;
-        var records = 0;
+        var (records, began) = (0, _time.GetTimestamp());
         while (await LookAsync(cancellationToken))
         {
             if (!_before.IsPending(UnixSignal.Hangup))
@@ -102,12 +108,23 @@ internal sealed class UpstreamDetachment
                     return true;
                 }
             }
+            else if (_time.GetElapsedTime(began) > StalledAfter && IsStalledInReplay())
+            {
+                return _isStalled = true;
+            }
 
             await Task.Delay(Poll, _time, cancellationToken);
         }
 
         return false;
     }
+
+    /// <summary>
+    /// True if the process is stopped or hangs in I/O, with the signal pending. From these waits, it cannot request a WAL receiver without
+    /// reading its configuration first.
+    /// </summary>
+    private bool IsStalledInReplay() => ProcessStat.Read(_startup.Pid) is { State: 'D' or 'T' or 't' }
+        && (IsWaitOfReplay(_look.StartupWaitsFor) || _look.StartupWaitsFor.StartsWith("IO DataFile", StringComparison.Ordinal));
 
     private async Task<bool> WaitUntilNothingIsReceivedAsync(CancellationToken cancellationToken)
     {

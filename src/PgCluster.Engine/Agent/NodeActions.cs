@@ -68,7 +68,7 @@ internal sealed class NodeActions(
                 node.Wake();
                 break;
             case NodeAction.Follow:
-                await rejoin.FollowAsync(situation, cancellationToken);
+                await rejoin.FollowAsync(situation, state.Synchronous, cancellationToken);
                 break;
             case NodeAction.Rejoin:
                 await rejoin.BeginAsync(situation, cancellationToken);
@@ -138,9 +138,14 @@ internal sealed class NodeActions(
                 break;
             case NodeAction.None when situation.AwaitsLastLeader:
                 node.LogOnce(NodeLog.AwaitsLastLeader, situation.LastLeader!.Node);
+                if (situation is { FailoverIsOverdue: true, Promised: false })
+                {
+                    await election.ReportIfBlockedAsync(state, cancellationToken);
+                }
+
                 break;
             case NodeAction.None when situation.IsLeftWithoutLeader:
-                await election.ReportIfNoStandbyAsync(state, cancellationToken);
+                await election.ReportIfBlockedAsync(state, cancellationToken);
                 break;
         }
     }

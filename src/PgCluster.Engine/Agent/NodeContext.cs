@@ -151,7 +151,7 @@ internal sealed class NodeContext : AgentContext
         }
 
         (Cluster, Restore, WaitsFor, IsReleased) = (identity, state.Restore, waitsFor, IsReleased && state.IsReleased);
-        ApplyPolicy(state.Policy);
+        ApplyPolicy(PolicyOf(state));
     }
 
     /// <param name="report">The leader's report, if another node is the leader.</param>
@@ -173,6 +173,9 @@ internal sealed class NodeContext : AgentContext
     public void NoteClusterReleased() => IsReleased = true;
 
     public void ReportSettings(SettingsStatus? status) => Settings = status;
+
+    /// <summary>The policy in force. A restored etcd may have an earlier one than this agent remembers.</summary>
+    public IReadOnlyDictionary<string, string>? PolicyOf(ClusterState state) => Records.IsOutdated ? Policy ?? state.Policy : state.Policy;
 
     public void ApplyPolicy(IReadOnlyDictionary<string, string>? policy) =>
         (Policy, Config) = (policy, ClusterPolicy.Apply(policy, _membership.Config));

@@ -21,6 +21,9 @@ internal sealed record NodeMemory(
     /// <summary>The leader of <see cref="SeenTerm"/>.</summary>
     public string? SeenLeader { get; init; }
 
+    /// <inheritdoc cref="LeaseGrant.Irrevocable"/>
+    public string? Grant { get; init; }
+
     /// <inheritdoc cref="NodeReport.LeaderPosition"/>
     public WalPosition? LeaderPosition { get; init; }
 

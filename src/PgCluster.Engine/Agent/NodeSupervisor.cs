@@ -83,7 +83,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public IBackupAgent Backups => new BackupCommands(_node, _node.Work.Recovery);
 
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
-    public NodeMemory Memory => _node.Memory;
+    public NodeMemory Memory => _node.Memory with { Grant = _grant.Irrevocable };
 
     public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
 
@@ -107,7 +107,11 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>
     /// Restores the previous agent's state; null for none. Call it after that agent has stopped, and before <see cref="RunAsync"/>.
     /// </summary>
-    public void ContinueFrom(NodeMemory? memory) => _node.ContinueFrom(memory);
+    public void ContinueFrom(NodeMemory? memory)
+    {
+        _node.ContinueFrom(memory);
+        _grant.MakeIrrevocable(memory?.Grant);
+    }
 
     /// <summary>Runs until cancelled. The server is left as it is.</summary>
     public override async Task RunAsync(CancellationToken cancellationToken)
@@ -123,7 +127,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 Watch(StoreKeys.Roles, _roleWatch.Apply),
 
                 // Record heartbeats as they arrive. A round would see them late.
-                Watch(StoreKeys.LeaderHeartbeat, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0)),
+                Watch(StoreKeys.LeaderHeartbeat, seen => OnHeartbeat(seen.After?.ModRevision ?? 0)),
                 ("standby lease", _standbyLease.RunAsync), ("lease revocation", _revocation.RunAsync),
                 ("backend crashes", WatchBackendsAsync), ("settings", _settings.RunAsync), ("postmaster exit", WatchProcessAsync),
                 ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
@@ -139,6 +143,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         await _rounds;
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _grant.MakeIrrevocable();
         await _node.Work.DetachAsync();
     }
 
@@ -183,6 +188,12 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     private protected override Task ReconcileAsync(CancellationToken cancellationToken) => _round.RunAsync(cancellationToken);
+
+    private void OnHeartbeat(long revision)
+    {
+        _node.Silence.Heard(revision);
+        _grant.OnHeartbeat(revision);
+    }
 
     private async Task WatchProcessAsync(CancellationToken cancellationToken)
     {

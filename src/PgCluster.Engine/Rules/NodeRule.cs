@@ -189,9 +189,12 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True when there is no leader, and this node may not be promoted because the last leader may still run.</summary>
     public bool AwaitsLastLeader => Leader is null && LastLeader?.MayBeReplacedBy(Self) == false;
 
+    public bool FailoverIsOverdue =>
+        this is { Leader: null, ElectionIsOverdue: true, Mode: FailoverMode.Automatic, Suspended: false, Locked: false };
+
     /// <summary>True when an automatic failover is overdue, and this node has neither a standby nor the last leader's data.</summary>
-    public bool IsLeftWithoutLeader => this is { Leader: null, ElectionIsOverdue: true, Mode: FailoverMode.Automatic, Suspended: false }
-        && !Locked && (Server.Data == DataDirectoryState.Empty || (Server.Role == NodeRole.Primary && IsSuperseded));
+    public bool IsLeftWithoutLeader =>
+        FailoverIsOverdue && (Server.Data == DataDirectoryState.Empty || (Server.Role == NodeRole.Primary && IsSuperseded));
 
     /// <summary>True while an operation is in progress. The operation then chooses each standby's upstream.</summary>
     public bool OperationRuns => Locked && Decision is { State: DecisionState.Running };

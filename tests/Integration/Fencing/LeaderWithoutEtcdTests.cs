@@ -105,4 +105,19 @@ public sealed class LeaderWithoutEtcdTests
             Assert.True(postmaster.IsRunning, "the primary has stopped");
         }
     }
+
+    [Fact]
+    public async Task The_primary_accepts_writes_after_the_agents_of_all_standbys_were_reloaded()
+    {
+        await using var lab = await PrivateLab.StartAsync();
+        await Poll.UntilAsync("both standbys grant the lease", async () =>
+            (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).StandbyLease?.Grants.Count == 2);
+        await lab.KillAsync(lab.EtcdName);
+
+        await lab.ReloadAsync("pg02");
+        await lab.ReloadAsync("pg03");
+        await Task.Delay(lab.Config.Leader.Ttl, Token);
+
+        Assert.Equal(lab.PortOf("pg01"), await lab.WriteThroughAsync("app"));
+    }
 }

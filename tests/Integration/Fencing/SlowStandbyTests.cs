@@ -1,3 +1,5 @@
+using Npgsql;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Failover;
 
@@ -38,6 +40,43 @@ public sealed class SlowStandbyTests
             await stop.CancelAsync();
             await throttle;
         }
+    }
+
+    [Fact]
+    public async Task A_standby_whose_startup_process_hangs_votes_and_is_not_promoted()
+    {
+        await using var lab = await PrivateLab.StartAsync();
+        await lab.UntilReplayedAsync();
+
+        using (NodeFaults.Freeze(lab.ServerProcess("pg02", "startup")!.Value))
+        {
+            await lab.InsertAsync("pg01", "backlog", 1);
+            await lab.PowerOffAsync("pg01");
+
+            Assert.Equal("pg03", await lab.UntilReplacedAsync("pg01"));
+            Assert.Equal("1", await lab.SqlAsync("pg03", "SELECT count(*) FROM backlog"));
+        }
+    }
+
+    [Fact]
+    public async Task A_query_that_blocks_replay_on_the_last_standby_does_not_block_commits_after_a_failover()
+    {
+        await using var lab = await PrivateLab.StartAsync(3, ("synchronous.mode", "protection"));
+        await lab.InsertAsync("pg01", "reported", 1);
+        await lab.UntilReplayedAsync();
+        await lab.SqlAsync("pg03", "ALTER SYSTEM SET max_standby_streaming_delay = -1", "SELECT pg_reload_conf()::text");
+        await using var reader = new NpgsqlConnection(
+            LibpqUri.Parse(lab.Info.Servers.Single(s => s.Name == "pg03").Uri).ToConnectionString().ConnectionString);
+        await reader.OpenAsync(Token);
+        await PostgresConnection.ScalarAsync(reader, "BEGIN; SELECT count(*) FROM reported", Token);
+        await lab.SqlAsync("pg01", "TRUNCATE reported");
+        await lab.InsertAsync("pg01", "backlog", 100_000);
+        await Task.Delay(TimeSpan.FromSeconds(3), Token);
+
+        await lab.PowerOffAsync("pg01");
+
+        Assert.Equal("pg02", await lab.UntilReplacedAsync("pg01"));
+        await lab.InsertAsync("pg02", "reported", 1);
     }
 
     /// <summary>Imitates a degraded disk.</summary>

@@ -29,6 +29,8 @@ internal static class AdmissionScenarios
         new(Shipped, new("primary-hangs-while-no-node-has-etcd", HangDuringOutageAsync)),
         new(Shipped, new("etcd-stops-after-a-handoff", LoseEtcdAfterHandoffAsync)),
         new(Shipped.With("pg2", Asynchronous), new("failover-to-a-node-with-another-file", ChangePolicyAsync)),
+        new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
+        new(Shipped, new("disk-lost-in-maintenance-mode", LoseDiskInMaintenanceAsync) { DestroysState = true }),
     ];
 
     private static ClusterConfig Lengthen(ClusterConfig config) => config with { Leader = config.Leader with { Ttl = Seconds(30) } };
@@ -116,6 +118,28 @@ internal static class AdmissionScenarios
         await scene.WhileAsync("etcd-without-quorum", scene.HoldAsync);
     });
 
+    private static Task ReloadStandbysAsync(Scene scene) => scene.WhileAsync("etcd-without-quorum", async () =>
+    {
+        foreach (var standby in scene.Others)
+        {
+            await scene.WaitAsync(Seconds(8), Seconds(12));
+            await standby.ReloadAgentAsync();
+        }
+
+        await scene.HoldAsync();
+        if (!scene.Victim.Server.AcceptsWrites)
+        {
+            scene.World.Fail($"{Violation.NeedlessStop}: the primary accepts no writes after its standbys' agents were reloaded");
+        }
+    });
+
+    /// <summary>An empty disk does not prove that the old server has stopped, so the cluster must call for an operator.</summary>
+    private static Task LoseDiskInMaintenanceAsync(Scene scene) => scene.WhileAsync("cluster-suspended", async () =>
+    {
+        await scene.WaitAsync(Seconds(3), Seconds(4));
+        await scene.WhileAsync("disk-lost", scene.HoldAsync);
+    });
+
     private static async Task ChangePolicyAsync(Scene scene)
     {
         await scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
@@ -124,8 +148,15 @@ internal static class AdmissionScenarios
         await ExpectAsync(commitsWait: true, "an edit on one standby");
         await EditAsync("pg3", Asynchronous(Shipped.Config));
         await ExpectAsync(commitsWait: false, "an edit on every node");
+        await scene.Cluster.Operator.FailOverAsync(new() { Target = "pg1" });
+        var restore = scene.Cluster.Etcd.TakeSnapshot();
+        await scene.WaitAsync(Seconds(10), Seconds(11));
+        await scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
         await EditAsync("pg2", Shipped.Config);
         await ExpectAsync(commitsWait: true, "an edit on the leader");
+        await Regression.RestoreAsync(scene, restore);
+        await scene.WaitAsync(Seconds(60), Seconds(61));
+        await ExpectAsync(commitsWait: true, "a restore of etcd");
 
         Task EditAsync(string node, ClusterConfig file)
         {

@@ -322,7 +322,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         });
     }
 
-    private static async Task RestoreAsync(Scene scene, Action restore)
+    public static async Task RestoreAsync(Scene scene, Action restore)
     {
         scene.Cluster.Etcd.Process.Kill();
         await scene.WaitAsync(Seconds(12), Seconds(15));

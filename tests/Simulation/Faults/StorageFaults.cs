@@ -20,7 +20,8 @@ internal static class StorageFaults
         new("old-disk-started-at-boot", StartOldDiskAsync)
         {
             // The standby lease expires before the host has booted. The server is then a second writer, which is a documented limit.
-            DestroysState = true, OnlyAlone = true, Applies = setup => setup.Config.Leader.StandbyLease == TimeSpan.Zero,
+            DestroysState = true, OnlyAlone = true,
+            Applies = setup => setup.Overrides.Values.Append(setup.Config).All(file => file.Leader.StandbyLease == TimeSpan.Zero),
         },
         new("write-cache-lost", LoseWriteCacheAsync) { DestroysState = true, OnlyAlone = true },
         new("old-standby-disk-and-primary-lost", RestoreStandbyAsync) { DestroysState = true, OnlyAlone = true },

@@ -4,14 +4,21 @@ using PgCluster.Engine.Rules;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// This agent's grant of the standby lease. A revoked id is never returned by a renewal again, and neither is the id of an earlier agent
-/// process. A revocation is therefore permanent, without anything being written to disk.
+/// This agent's grant of the standby lease. A revoked id is never returned by a renewal again, and a later agent process knows only an
+/// <see cref="Irrevocable"/> one. A revocation is therefore permanent, without anything being written to disk.
 /// </summary>
 internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILeaseGrantor
 {
     private readonly Lock _sync = new();
     private GrantRenewal? _latest;
     private GrantRenewal? _revoked;
+    private long? _firstHeartbeat;
+
+    /// <summary>
+    /// An id that no process has revoked or will revoke. Renewals return it across a reload, because a leader that cannot write to etcd
+    /// cannot record a new id, and its server would be frozen.
+    /// </summary>
+    public string? Irrevocable { get; private set; }
 
     /// <summary>The latest renewal; null before the first, and after a revocation.</summary>
     public GrantRenewal? Latest => Volatile.Read(ref _latest);
@@ -26,6 +33,11 @@ internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILease
     {
         lock (_sync)
         {
+            if (Irrevocable is { } inherited)
+            {
+                return Task.FromResult(inherited);
+            }
+
             // A promise to an earlier leader may have been longer.
             var promised = _latest is null ? TimeSpan.Zero : _latest.Timing.Length - time.GetElapsedTime(_latest.At);
             var id = _latest?.Id ?? Guid.CreateVersion7(time.GetUtcNow()).ToString("n");
@@ -35,6 +47,24 @@ internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILease
     }
 
     public Task<string?> GetRevokedGrantAsync(CancellationToken cancellationToken) => Task.FromResult(Revoked?.Id);
+
+    /// <summary>Called when this agent stops, or with the grant of the previous one.</summary>
+    public void MakeIrrevocable(string? inherited = null)
+    {
+        lock (_sync)
+        {
+            (Irrevocable, _latest) = (inherited ?? Irrevocable ?? _latest?.Id, null);
+        }
+    }
+
+    /// <summary>A second heartbeat shows that the leader can write to etcd, and can therefore record a new grant.</summary>
+    public void OnHeartbeat(long revision)
+    {
+        lock (_sync)
+        {
+            Irrevocable = revision == 0 || revision == (_firstHeartbeat ??= revision) ? Irrevocable : null;
+        }
+    }
 
     /// <summary>Revokes the grant, unless it has been renewed since <paramref name="last"/> or that renewal has not expired.</summary>
     public bool TryRevoke(GrantRenewal last)

@@ -114,13 +114,15 @@ internal sealed class NodeElection(NodeContext node, NodeVoter voter)
     }
 
     /// <summary>
-    /// Reports that no standby can be promoted when none is running. Only standbys hold elections, so no election would report it.
+    /// Reports that no standby can be promoted when none may hold an election, which would otherwise report it: none is running, or the
+    /// last leader may still run.
     /// </summary>
-    public async Task ReportIfNoStandbyAsync(ClusterState state, CancellationToken cancellationToken)
+    public async Task ReportIfBlockedAsync(ClusterState state, CancellationToken cancellationToken)
     {
         var began = node.History.Now;
         if (state.LastLeader is { } lost && _reportedTerm != lost.Term
-            && await node.Store.GetReportsAsync(cancellationToken) is var reports && !reports.Any(r => CommitQuorum.IsStandby(r.Postgres)))
+            && await node.Store.GetReportsAsync(cancellationToken) is var reports
+            && !reports.Any(r => CommitQuorum.IsStandby(r.Postgres) && lost.MayBeReplacedBy(r.Name)))
         {
             var verdict = new ElectionBallot(state).Rehearse(node.Config, reports, node.IsHealthy);
             await ReportNoWinnerAsync(lost, verdict, began, cancellationToken);

@@ -39,6 +39,7 @@ internal sealed class NodeVoter(NodeContext node)
         }
 
         node.ThrowIfUnmanaged(status);
+        var isStalled = false;
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
             // A standby that ignores the reload is restarted. If that fails, a later round must start it.
@@ -46,13 +47,14 @@ internal sealed class NodeVoter(NodeContext node)
 
             // Slow replay can outlast the caller's timeout. The detachment still completes, so that the next vote is immediate.
             using var limit = new CancellationTokenSource(node.Config.Failover.FollowTimeout / 3, node.Time);
-            await node.Server.Replication.DetachFromUpstreamAsync(limit.Token);
+            isStalled = (await node.Server.Replication.DetachFromUpstreamAsync(limit.Token)).IsStalled;
             node.Intend(i => i.Started());
             status = await node.Server.ProbeAsync(cancellationToken);
         }
 
         node.Status = status;
-        return node.Describe(status);
+        var vote = node.Describe(status);
+        return isStalled ? vote with { CannotLead = "its startup process hangs" } : vote;
     }
 
     private async Task VerifyNoLeaderAsync(PostgresStatus status, ClusterState state, CancellationToken cancellationToken)

@@ -25,6 +25,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     private StandbyLeaseRecord? _binding;
     private long _renewedAt;
     private bool _isInDoubt;
+    private bool _wasFrozen;
     private long? _lateAt;
     private long _handoffAt = long.MinValue;
     private volatile bool _isRetired;
@@ -78,6 +79,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         while (continues() && !cancellationToken.IsCancellationRequested)
         {
             ForgetEndedTerm();
+            ReportFreeze();
             if (IsWanted || _binding is not null || _isInDoubt)
             {
                 Renew(cancellationToken);
@@ -110,6 +112,20 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
                 _renewals.Clear();
                 (_lateAt, _isInDoubt) = (null, false);
             }
+        }
+    }
+
+    private void ReportFreeze()
+    {
+        lock (_sync)
+        {
+            var isFrozen = _binding is not null && node.Time.GetElapsedTime(_renewedAt) > _timing.FreezeAfter;
+            if (isFrozen && !_wasFrozen)
+            {
+                LogFrozen(node.Self.Name);
+            }
+
+            _wasFrozen = isFrozen;
         }
     }
 
@@ -279,4 +295,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     [LoggerMessage(2106, LogLevel.Information, "{Node} withdrew the standby lease, so only leader.ttl applies for now: {Why}")]
     private partial void LogWithdrawn(string node, string why);
+
+    [LoggerMessage(2115, LogLevel.Warning, "PostgreSQL on {Node} is frozen until the standby lease is renewed, or withdrawn in etcd")]
+    private partial void LogFrozen(string node);
 }

@@ -26,7 +26,7 @@ internal sealed class NodeRejoin(NodeContext node)
     private bool _isCleanedUp;
 
     /// <summary>Keeps a running standby pointed to its upstream, which is the leader unless it cascades.</summary>
-    public async Task FollowAsync(NodeSituation situation, CancellationToken cancellationToken)
+    public async Task FollowAsync(NodeSituation situation, SynchronousPolicyRecord? synchronous, CancellationToken cancellationToken)
     {
         var upstream = node.LeaderOf(situation);
         if (node.Self.Cascades && await node.ReadCascadeAsync(upstream.Name, cancellationToken) is var cluster
@@ -48,6 +48,11 @@ internal sealed class NodeRejoin(NodeContext node)
         if (!streams || (upstream.Slot is { } slot && slot != situation.Server.UpstreamSlot))
         {
             await node.RepointAsync(upstream, cancellationToken);
+            if (!streams && DelaysCommits(synchronous))
+            {
+                // A standby connects to a new primary only after it has replayed the WAL that it has.
+                await node.Server.Replication.EndReplayConflictsAsync(terminate: true, cancellationToken);
+            }
         }
         else if (!_isCleanedUp)
         {
@@ -303,4 +308,9 @@ internal sealed class NodeRejoin(NodeContext node)
             node.History.Add(report);
         }
     }
+
+    /// <summary>True if the leader lists this node as a synchronous standby, and too few of the others stream from it.</summary>
+    private bool DelaysCommits(SynchronousPolicyRecord? policy) =>
+        policy?.Members([.. node.Config.Nodes.Select(n => n.Name)]) is { } listed && listed.Contains(node.Self.Name)
+        && node.LastLeaderReport?.Postgres.Standbys.Count(s => listed.Contains(s.Name)) < policy.Count;
 }

@@ -85,7 +85,7 @@ internal static class ElectionRule
         {
             return new(null, candidates, false, last.MayStillRun
                 ? $"{last.Node} may still be running as the primary, because its software watchdog was not armed; "
-                    + "start its agent, or run Invoke-PgFailover -Force"
+                    + "start its agent, or run Invoke-PgFailover -Force if its host or its data is lost"
                 : "no node is eligible for promotion");
         }
 

@@ -32,7 +32,11 @@ internal sealed record UpstreamAddress(string Name, string Host, int Port, strin
 /// <param name="Timeline">Timeline it received last.</param>
 /// <param name="ReceivedLsn">Where what it has on disk ends: nothing beyond was or will be acknowledged by it.</param>
 /// <param name="ReplayedLsn">Where its replay stood at that moment. Replay continues, and a promotion waits for its end.</param>
-internal sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn);
+internal sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn)
+{
+    /// <summary>True if its startup process hangs. Its WAL counts in an election, but it cannot be promoted.</summary>
+    public bool IsStalled { get; init; }
+}
 
 /// <summary>What a rewind or a clone did.</summary>
 /// <param name="Changed">False when pg_rewind found nothing to take back.</param>
