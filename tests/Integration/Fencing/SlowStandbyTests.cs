@@ -66,7 +66,7 @@ public sealed class SlowStandbyTests
         await lab.UntilReplayedAsync();
         await lab.SqlAsync("pg03", "ALTER SYSTEM SET max_standby_streaming_delay = -1", "SELECT pg_reload_conf()::text");
         await using var reader = new NpgsqlConnection(
-            LibpqUri.Parse(lab.Info.Servers.Single(s => s.Name == "pg03").Uri).ToConnectionString().ConnectionString);
+            $"Host=127.0.0.1;Port={lab.PortOf("pg03")};Passfile={lab.Info.PasswordFile};Username=postgres;Pooling=false");
         await reader.OpenAsync(Token);
         await PostgresConnection.ScalarAsync(reader, "BEGIN; SELECT count(*) FROM reported", Token);
         await lab.SqlAsync("pg01", "TRUNCATE reported");
