@@ -40,9 +40,10 @@ internal static class DataDirectoryProcesses
         IReadOnlyList<ProcessIdentity> left = [];
         while (true)
         {
-            // A stopped postmaster starts no more backends, and is still the parent of the existing ones.
+            // A stopped postmaster starts no more backends, and is still the parent of the existing ones. It is killed last: an apply
+            // worker that sees it die stops waiting for the standbys, and confirms its commit to the publisher.
             PostmasterOf(dataDirectory, known)?.Signal(UnixSignal.Stop);
-            left = [.. FindAll(dataDirectory, known).Union(left).Where(process => process.Signal(UnixSignal.Kill))];
+            left = [.. FindAll(dataDirectory, known).Union(left).Reverse().Where(process => process.Signal(UnixSignal.Kill))];
             if (left.Count == 0)
             {
                 return;

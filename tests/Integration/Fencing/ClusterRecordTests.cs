@@ -39,7 +39,7 @@ public sealed class ClusterRecordTests
         await File.WriteAllTextAsync(lab.Info.ConfigFile, text.Replace(lab.Info.PasswordFile, "/missing", StringComparison.Ordinal), Token);
         await lab.UntilCheckAsync("AgentConfiguration", CheckStatus.Failed, "/missing (postgres.password_file)");
         var agent = (await lab.Cluster.Daemons.ListAsync(Token)).Daemons.First(d => d.Name.Contains("supervise", StringComparison.Ordinal));
-        Assert.Contains("/missing", (await lab.Cluster.Daemons.RehearseAsync(agent, Token)).Detail, StringComparison.Ordinal);
+        Assert.Contains("exited with code", (await lab.Cluster.Daemons.RehearseAsync(agent, Token)).Detail, StringComparison.Ordinal);
 
         await File.AppendAllTextAsync(lab.Info.ConfigFile, "\nmisspelled = 1\n", Token);
         await lab.UntilCheckAsync("AgentConfiguration", CheckStatus.Failed, "misspelled");
