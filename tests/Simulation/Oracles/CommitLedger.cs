@@ -36,7 +36,8 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
 
     public void Opened(Server primary)
     {
-        if (primary == Intruder)
+        // A replaced primary whose watchdog is stalled can complete a crash recovery. It still must not acknowledge a commit.
+        if (primary == Intruder || (cluster[primary.Name].Guard.HasMissedDeadline && primary.Files.Wal.Timeline < _opened?.Wal.Timeline))
         {
             return;
         }
