@@ -29,6 +29,7 @@ internal static class AdmissionScenarios
         new(Shipped, new("primary-hangs-while-no-node-has-etcd", HangDuringOutageAsync)),
         new(Shipped, new("etcd-stops-after-a-handoff", LoseEtcdAfterHandoffAsync)),
         new(Shipped.With("pg2", Asynchronous), new("failover-to-a-node-with-another-file", ChangePolicyAsync)),
+        new(ClusterSetup.Shipped(2), new("ignored-list-takes-effect-later", IgnoreListAsync)),
         new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
         new(Shipped, new("disk-lost-in-maintenance-mode", LoseDiskInMaintenanceAsync) { DestroysState = true }),
     ];
@@ -117,6 +118,17 @@ internal static class AdmissionScenarios
         await scene.WaitAsync(Ms(500), Seconds(1));
         await scene.WhileAsync("etcd-without-quorum", scene.HoldAsync);
     });
+
+    /// <summary>The empty list stays in the file, although the standby has returned before PostgreSQL reads it.</summary>
+    private static async Task IgnoreListAsync(Scene scene)
+    {
+        await scene.WhileAsync("reload-ignored", async () =>
+        {
+            await HostFaults.WhileOffAsync(scene.Cluster["pg2"], async () => await scene.WaitAsync(Seconds(20), Seconds(21)));
+            await scene.WaitAsync(Seconds(20), Seconds(21));
+        });
+        await scene.WaitAsync(Seconds(5), Seconds(6));
+    }
 
     private static Task ReloadStandbysAsync(Scene scene) => scene.WhileAsync("etcd-without-quorum", async () =>
     {

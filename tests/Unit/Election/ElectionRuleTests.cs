@@ -39,6 +39,22 @@ public sealed class ElectionRuleTests
     public void Who_wins(string votes, string synchronous, string winner) =>
         Assert.Equal(winner, ElectionRule.Decide(Situation(votes, synchronous)).Winner ?? "-");
 
+    [Theory]
+    [InlineData(1, 600, "pg02")]
+    [InlineData(1, 400, null)]
+    [InlineData(2, 950, null)]
+    public void The_loss_of_a_standby_on_an_earlier_timeline_counts_from_the_promotion(int timeline, ulong fork, string? winner)
+    {
+        var earlier = SynchronousList.None.Of("pg03", timeline).EndedAt(new(timeline, new Lsn(fork)));
+        var situation = Situation("pg02@1/900 pg03-", "") with
+        {
+            LastLeader = Lost with { Timeline = 3 },
+            Synchronous = SynchronousList.None.Of("pg01", 3).Before(earlier),
+        };
+
+        Assert.Equal(winner, ElectionRule.Decide(situation).Winner);
+    }
+
     [Fact]
     public void Weight_then_another_failure_domain_then_name_decide_between_equals()
     {

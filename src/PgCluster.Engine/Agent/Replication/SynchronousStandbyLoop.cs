@@ -113,8 +113,7 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
             ?? First(present, node.Config, _self, IsThere, state.SuspendedNodes.ContainsKey, isVoter, state.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
-            await node.Server.Settings.SetSynchronousStandbysAsync(own.Text, cancellationToken);
-            _written = own.Text;
+            await SetAsync(own, cancellationToken);
         }
 
         return own;
@@ -176,11 +175,18 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
     private PgClusterException StillWriting() =>
         new(Reason.StepTimeout, $"a change of synchronous_standby_names on {_self.Name} has not finished; the server or its disk is slow");
 
+    /// <summary>A write that fails may still have changed the file, and then takes effect at a later reload.</summary>
+    private async Task SetAsync(SynchronousList list, CancellationToken cancellationToken)
+    {
+        _written = null;
+        await node.Server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
+        _written = list.Text;
+    }
+
     private async Task WriteAsync(SynchronousList list, string why, CancellationToken cancellationToken)
     {
         var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
-        await node.Server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
-        _written = list.Text;
+        await SetAsync(list, cancellationToken);
         if (list.Text != _seen.Names)
         {
             await RecordAsync(list, why, began, time.GetElapsedTime(clock), cancellationToken);

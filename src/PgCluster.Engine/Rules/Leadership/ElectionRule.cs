@@ -167,8 +167,20 @@ internal static class ElectionRule
             return $"may lack acknowledged commits: {proof.Risk}";
         }
 
-        return !proof.IsComplete && situation.LastLeader is { Lsn: { } written } last && node.Vote!.Timeline <= last.Timeline
-            && node.Vote.Lsn?.BytesBehind(written) is { } missing && missing > situation.MaxDataLoss
+        if (proof.IsComplete || situation.LastLeader is not { Lsn: { } written } last || node.Vote!.Timeline > last.Timeline)
+        {
+            return null;
+        }
+
+        // On an earlier timeline, the WAL after the last leader's promotion is not that leader's.
+        var fork = node.Vote.Timeline < last.Timeline ? situation.Synchronous?.InForce.Last().EndsAt : null;
+        if (fork is not null && fork.Timeline != node.Vote.Timeline)
+        {
+            return $"has missed several promotions, so it may lack more WAL of {last.Node} than failover.max_data_loss";
+        }
+
+        var shared = fork?.Lsn < node.Vote.Lsn ? fork.Lsn : node.Vote.Lsn;
+        return shared?.BytesBehind(written) is { } missing && missing > situation.MaxDataLoss
             ? string.Create(
                 CultureInfo.InvariantCulture,
                 $"is {missing} bytes of WAL behind {last.Node}, more than failover.max_data_loss ({situation.MaxDataLoss})")

@@ -134,7 +134,7 @@ internal static class SynchronousPolicyRule
         if (recorded.Previous is not null && !situation.IsWritten && situation.Config.Mode != SynchronousMode.Manual)
         {
             return new SynchronousStep(
-                null, present, "the previous agent may have left a different synchronous_standby_names in postgresql.auto.conf");
+                null, present, "an unfinished change may have left a different synchronous_standby_names in postgresql.auto.conf");
         }
 
         return recorded.Previous is not null && StandbysHaveCaughtUp(situation, present)
@@ -224,7 +224,7 @@ internal static class SynchronousPolicyRule
 /// The WAL position from which every commit was acknowledged under the current list; null until that is certain.
 /// </param>
 /// <param name="IsWritten">
-/// True when this agent wrote the current list, so that no unfinished change of a previous agent can take effect later.
+/// True when this agent wrote the current list, so that no unfinished change can take effect later.
 /// </param>
 /// <param name="Others">The other nodes.</param>
 internal sealed record SynchronousSituation(
