@@ -30,6 +30,7 @@ internal static class AdmissionScenarios
         new(Shipped, new("etcd-stops-after-a-handoff", LoseEtcdAfterHandoffAsync)),
         new(Shipped.With("pg2", Asynchronous), new("failover-to-a-node-with-another-file", ChangePolicyAsync)),
         new(ClusterSetup.Shipped(2), new("ignored-list-takes-effect-later", IgnoreListAsync)),
+        new(ClusterSetup.Shipped(2), new("restore-of-etcd-revives-a-stalled-leader", ReviveLeaderAsync) { DestroysState = true }),
         new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
         new(Shipped, new("disk-lost-in-maintenance-mode", LoseDiskInMaintenanceAsync) { DestroysState = true }),
     ];
@@ -128,6 +129,18 @@ internal static class AdmissionScenarios
             await scene.WaitAsync(Seconds(20), Seconds(21));
         });
         await scene.WaitAsync(Seconds(5), Seconds(6));
+    }
+
+    /// <summary>The successor must not rewind to the old primary, whose term it remembers.</summary>
+    private static Task ReviveLeaderAsync(Scene scene)
+    {
+        var restore = scene.Cluster.Etcd.TakeSnapshot();
+        return scene.WhileAsync("agent-and-watchdog-stalled", async () =>
+        {
+            await scene.WaitAsync(Seconds(15), Seconds(16));
+            await Regression.RestoreAsync(scene, restore);
+            await scene.WaitAsync(Seconds(10), Seconds(11));
+        });
     }
 
     private static Task ReloadStandbysAsync(Scene scene) => scene.WhileAsync("etcd-without-quorum", async () =>

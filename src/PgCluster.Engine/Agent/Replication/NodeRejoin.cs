@@ -16,8 +16,8 @@ internal sealed class NodeRejoin(NodeContext node)
     // When a readable standby was last stopped for a base backup that then failed; 0 for never.
     private long _baseBackupFailedAt;
 
-    // The latest term in which this server streamed from the leader.
-    private string? _streamedIn;
+    // The latest term in which this server streamed from the leader. A restore of etcd can revive a term that has ended.
+    private (string Term, int Generation)? _streamedIn;
 
     // How often the standby was repointed to the leader without a known obstacle since it last streamed.
     private int _failedRepoints;
@@ -39,7 +39,7 @@ internal sealed class NodeRejoin(NodeContext node)
         if (streams)
         {
             // Remember the term: any timeline that this server starts later in this term was never the cluster's.
-            (_streamedIn, _failedRepoints) = (situation.Leader!.Term, 0);
+            (_streamedIn, _failedRepoints) = ((situation.Leader!.Term, node.Records.Generation), 0);
 
             // A cancelled job may have started it.
             node.Intend(i => i.Started());
@@ -75,7 +75,9 @@ internal sealed class NodeRejoin(NodeContext node)
         var rules = node.Config.Rejoin;
         var inspected = await node.Server.StandbySource.InspectAsync(leader, cancellationToken);
         var options = new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy };
-        var replacedTimeline = _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0;
+        var replacedTimeline = _streamedIn == (situation.Leader.Term, node.Records.Generation)
+            ? int.MaxValue
+            : situation.LastLeader?.ReplacedTimeline ?? 0;
         var plan = situation.IsReplaced
             ? RestoreRule.Reinitialize(inspected, options)
             : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal);
