@@ -11,18 +11,18 @@ internal sealed class DaemonClient(ClusterSites sites)
         CancellationToken cancellationToken) =>
         await (await sites.NowAsync(cancellationToken)).Daemons.ListAsync(cancellationToken);
 
-    /// <summary>Starts a daemon's program to see whether it could take over from it; the daemon goes on.</summary>
+    /// <summary>Tests whether a new process could replace a daemon. The daemon keeps running.</summary>
     public async Task<DaemonRehearsal> RehearseAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
         await (await sites.NowAsync(cancellationToken)).Daemons.RehearseAsync(daemon, cancellationToken);
 
-    /// <summary>Lets a daemon end, and returns when it has.</summary>
-    /// <param name="daemon">As <see cref="ListAsync"/> had it.</param>
-    /// <param name="drain">How long what its clients have begun may go on; null to end it as a SIGTERM does.</param>
-    /// <param name="timeout">How long it may take to end after that.</param>
-    /// <param name="cancellationToken">Ends the wait; the daemon ends all the same.</param>
+    /// <summary>Stops a daemon, and waits until it has exited.</summary>
+    /// <param name="daemon">A result of <see cref="ListAsync"/>.</param>
+    /// <param name="drain">How long running requests may continue; null to stop as on SIGTERM.</param>
+    /// <param name="timeout">How long it may take to exit after that.</param>
+    /// <param name="cancellationToken">Cancels only the wait.</param>
     /// <exception cref="PgClusterException">
-    /// It was not told, and goes on: <see cref="Reason.PlanStale"/>, <see cref="Reason.NotSupportedHere"/>,
-    /// <see cref="Reason.AccessDenied"/>. It was told, and has not ended in time: <see cref="Reason.StepTimeout"/>.
+    /// The request was refused: <see cref="Reason.PlanStale"/>, <see cref="Reason.NotSupportedHere"/>,
+    /// <see cref="Reason.AccessDenied"/>. The daemon did not exit in time: <see cref="Reason.StepTimeout"/>.
     /// </exception>
     public async Task StopAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken) =>
         await (await sites.NowAsync(cancellationToken)).Daemons.StopAsync(daemon, drain, timeout, cancellationToken);

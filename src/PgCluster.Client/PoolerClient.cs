@@ -7,9 +7,9 @@ internal sealed class PoolerClient(ClusterConfig file, ClusterSites sites, TimeP
 {
     /// <summary>Pauses a pooler under a lease of its own.</summary>
     /// <param name="pooler">A row of <see cref="ClusterConnection.GetPoolersAsync"/>.</param>
-    /// <param name="holder">user@host of who asks.</param>
-    /// <param name="timeout">For the paused state; null for failover.pausetimeout.</param>
-    /// <param name="expiry">When the keeper resumes by itself; null for failover.pause_expiry.</param>
+    /// <param name="holder">user@host of the caller.</param>
+    /// <param name="timeout">For the paused state; null for failover.pause_timeout.</param>
+    /// <param name="expiry">When the pause expires; null for failover.pause_expiry.</param>
     public async Task<PauseLease> SuspendAsync(
         PoolerInfo pooler, string holder, TimeSpan? timeout, TimeSpan? expiry, CancellationToken cancellationToken)
     {
@@ -51,7 +51,7 @@ internal sealed class PoolerClient(ClusterConfig file, ClusterSites sites, TimeP
     /// <inheritdoc cref="PlanRestartAsync"/>
     /// <exception cref="PgClusterException">
     /// As <see cref="PlanRestartAsync"/>; <see cref="Reason.LockHeld"/>: it is paused; <see cref="Reason.RolledBack"/>: the old
-    /// process goes on; <see cref="Reason.NeedsOperator"/>: no process does.
+    /// process still runs; <see cref="Reason.NeedsOperator"/>: no process runs.
     /// </exception>
     public Task<PoolerRestart> RestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
         sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);

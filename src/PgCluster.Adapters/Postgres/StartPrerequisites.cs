@@ -11,7 +11,6 @@ internal sealed class StartPrerequisites(
     private const UnixFileMode TooOpen =
         UnixFileMode.GroupWrite | UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
 
-    private static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file"];
     private static readonly string[] LibraryLists = ["shared_preload_libraries", "session_preload_libraries"];
 
     internal async IAsyncEnumerable<string> FindObstaclesAsync()
@@ -33,7 +32,7 @@ internal sealed class StartPrerequisites(
             yield return $"the PostgreSQL user cannot create a socket in {directory} (unix_socket_directories)";
         }
 
-        foreach (var setting in await read("ssl") == "on" ? TlsFiles : [])
+        foreach (var setting in await read("ssl") == "on" ? ConfigurationTrial.TlsFiles : [])
         {
             var file = await read(setting);
             if (file.Length > 0 && !PathAccess.CanRead(InData(file), owner))

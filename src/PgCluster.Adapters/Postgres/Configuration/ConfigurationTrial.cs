@@ -14,7 +14,7 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
     private const string AccessErrorSql =
         "SELECT min(line_number || ' ' || coalesce(error, 'invalid rule')) FROM pg_hba_file_rules WHERE type IS NULL";
 
-    private static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"];
+    internal static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"];
 
     internal async Task<SettingsTrial> RunAsync(CancellationToken cancellationToken)
     {
