@@ -58,6 +58,9 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     /// <summary>True when there is a directory to find one another in.</summary>
     public bool IsOn => _handoff is not null;
 
+    /// <summary>True if a running daemon continues when this process fails to start.</summary>
+    public bool ReplacesAnother => _rehearses || _handoff?.Predecessor is not null;
+
     /// <summary>Waited for before the daemon is asked to end its work, so that nobody is cut off.</summary>
     public Func<CancellationToken, Task> UntilAtRest { get; set; } = _ => Task.CompletedTask;
 

@@ -13,11 +13,6 @@ internal static class SuperviseHost
     public static async Task<int> RunAsync(LoadedConfig loaded, string nodeName, bool rehearses, CancellationToken cancellationToken)
     {
         nodeName = loaded.Config.NodeNamed(nodeName);
-        if (rehearses && AgentInspector.FindUnreadablePaths(loaded.Config) is { } fault)
-        {
-            throw new PgClusterException(Reason.InvalidConfiguration, $"the new agent of {nodeName} would fail: {fault}");
-        }
-
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
@@ -32,6 +27,12 @@ internal static class SuperviseHost
         await host.PrepareAsync(signals.Token);
         await using var handoff = await DaemonHandoff.StartAsync(
             loaded.Config, $"supervise-{nodeName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
+        if (handoff.ReplacesAnother && AgentInspector.FindUnreadablePaths(loaded.Config) is { } fault)
+        {
+            handoff.Record.Fail(fault);
+            throw new PgClusterException(Reason.InvalidConfiguration, $"the new agent of {nodeName} would fail: {fault}");
+        }
+
         while (!signals.Token.IsCancellationRequested)
         {
             if (await host.WorkAsync(handoff, handoff.Next, signals.Token))

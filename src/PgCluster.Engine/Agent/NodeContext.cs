@@ -151,7 +151,7 @@ internal sealed class NodeContext : AgentContext
         }
 
         (Cluster, Restore, WaitsFor, IsReleased) = (identity, state.Restore, waitsFor, IsReleased && state.IsReleased);
-        ApplyPolicy(PolicyOf(state));
+        ApplyPolicy(state.Policy);
     }
 
     /// <param name="report">The leader's report, if another node is the leader.</param>
@@ -174,17 +174,17 @@ internal sealed class NodeContext : AgentContext
 
     public void ReportSettings(SettingsStatus? status) => Settings = status;
 
-    /// <summary>The policy in force. A restored etcd may have an earlier one than this agent remembers.</summary>
-    public IReadOnlyDictionary<string, string>? PolicyOf(ClusterState state) => Records.IsOutdated ? Policy ?? state.Policy : state.Policy;
-
     public void ApplyPolicy(IReadOnlyDictionary<string, string>? policy) =>
         (Policy, Config) = (policy, ClusterPolicy.Apply(policy, _membership.Config));
 
     public Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken) => ReadStateAsync([], cancellationToken);
 
-    /// <summary>Reads etcd, and lets <see cref="Records"/> check that it has not reverted.</summary>
-    public Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken) =>
-        Records.ReadAsync(() => ClusterState.ReadAsync(Store, Config, moreKeys, cancellationToken));
+    /// <summary>Reads etcd. If <see cref="Records"/> finds that it has reverted, the policy is the one that the agent remembers.</summary>
+    public async Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken)
+    {
+        var state = await Records.ReadAsync(() => ClusterState.ReadAsync(Store, Config, moreKeys, cancellationToken));
+        return Records.IsOutdated ? state.WithPolicy(Policy) : state;
+    }
 
     public async Task<(PostgresStatus Server, ClusterState State)> ProbeAndReadAsync(CancellationToken cancellationToken)
     {

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.State;
 /// The cluster's small keys, read in one request at one revision. A record is null when its key is absent, and is parsed when it is first
 /// used. A record about leadership that cannot be parsed is an error, as if etcd had not answered.
 /// </summary>
-internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
+internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IReadOnlyDictionary<string, string>? policy = null)
 {
     /// <summary>Who leads.</summary>
     public LeaderRecord? Leader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Leader], EngineJson.Default.LeaderRecord);
@@ -35,7 +35,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     public ClusterRecord? Cluster => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterRecord);
 
     /// <summary>The policy in force. Null if the last leader's version does not maintain it: each node then follows its file.</summary>
-    public IReadOnlyDictionary<string, string>? Policy => LastLeader?.FilePolicy is null ? null : Cluster?.Policy;
+    public IReadOnlyDictionary<string, string>? Policy => policy ?? (LastLeader?.FilePolicy is null ? null : Cluster?.Policy);
 
     /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
     public RestoreRecord? Restore => EngineJson.ReadOrRefuse(this[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore
@@ -82,6 +82,9 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }
 
+    /// <summary>This state with a policy that overrides the recorded one.</summary>
+    public ClusterState WithPolicy(IReadOnlyDictionary<string, string>? newer) => new(keys, snapshot, newer);
+
     /// <summary>The condition that a key still is as it was read.</summary>
     public StoreCondition Unchanged(string key) => StoreCondition.Unchanged(key, this[key]);
 
@@ -102,7 +105,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
             }
         }
 
-        return new(keys, snapshot with { Entries = standing });
+        return new(keys, snapshot with { Entries = standing }, policy);
     }
 
     private static bool IsSuspendedNode(StoreEntry entry) => entry.Key.StartsWith(StoreKeys.SuspendedNodes, StringComparison.Ordinal);

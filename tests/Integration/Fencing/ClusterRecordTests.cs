@@ -39,7 +39,11 @@ public sealed class ClusterRecordTests
         await File.WriteAllTextAsync(lab.Info.ConfigFile, text.Replace(lab.Info.PasswordFile, "/missing", StringComparison.Ordinal), Token);
         await lab.UntilCheckAsync("AgentConfiguration", CheckStatus.Failed, "/missing (postgres.password_file)");
         var agent = (await lab.Cluster.Daemons.ListAsync(Token)).Daemons.First(d => d.Name.Contains("supervise", StringComparison.Ordinal));
-        Assert.Contains("exited with code", (await lab.Cluster.Daemons.RehearseAsync(agent, Token)).Detail, StringComparison.Ordinal);
+        Assert.Contains("cannot read /missing", (await lab.Cluster.Daemons.RehearseAsync(agent, Token)).Detail, StringComparison.Ordinal);
+        var running = lab.Process("agent-pg02");
+        await lab.StartAgainAsync("agent-pg02");
+        await Poll.UntilAsync("the successor has exited", () => !lab.Process("agent-pg02").IsRunning);
+        Assert.True(running.IsRunning);
 
         await File.AppendAllTextAsync(lab.Info.ConfigFile, "\nmisspelled = 1\n", Token);
         await lab.UntilCheckAsync("AgentConfiguration", CheckStatus.Failed, "misspelled");

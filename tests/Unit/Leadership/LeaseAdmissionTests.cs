@@ -13,6 +13,7 @@ public sealed class LeaseAdmissionTests
     [InlineData("restored", "")]
     [InlineData("no-watchdog", "")]
     [InlineData("stepping-down", "")]
+    [InlineData("hung unproven_stop data_loss", "")]
     [InlineData("stopped", "Resumption")]
     [InlineData("suspended", "Resumption Transfer Force")]
     [InlineData("abandoned", "Resumption Election")]
@@ -68,6 +69,7 @@ public sealed class LeaseAdmissionTests
         {
             Operation = claim is LeaseClaim.Transfer or LeaseClaim.Force ? ("op", new StoreCondition.CreateRevisionIs("/lock", 1)) : null,
             WatchdogFault = Text("no-watchdog"),
+            CannotLead = Text("hung"),
             IsSteppingDown = Has("stepping-down"),
             LeaderIsSilent = Has("silent"),
             IsPromised = Has("promised"),

@@ -11,7 +11,7 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
     public async Task<LeaseAdmission> AdmitAsync(LeaseRequest request, CancellationToken cancellationToken)
     {
         var state = request.State;
-        node.ApplyPolicy(node.PolicyOf(state));
+        node.ApplyPolicy(state.Policy);
         node.Promises.Observe(state);
         var admission = LeaseAdmission.Decide(request with
         {
@@ -36,18 +36,18 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
     {
         var state = admission.Request.State;
         var policy = PolicyRule.ForNewTerm(
-            node.PolicyOf(state), node.FilePolicy, state.LastLeader?.Node == node.Self.Name ? state.LastLeader.FilePolicy : null);
+            state.Policy, node.FilePolicy, state.LastLeader?.Node == node.Self.Name ? state.LastLeader.FilePolicy : null);
         var isTaken = await node.Lease.TakeAsync(
             admission, begins with { FilePolicy = node.FilePolicy }, [.. operations, .. Record(state, admission.Request.Server, policy)],
             early, cancellationToken);
-        node.ApplyPolicy(isTaken ? policy : node.PolicyOf(state));
+        node.ApplyPolicy(isTaken ? policy : state.Policy);
         return isTaken;
     }
 
     /// <summary>In each round of the leader: records the options on which all files agree, and restores a missing record.</summary>
     public async Task UpdateRecordAsync(ClusterState state, PostgresStatus server, CancellationToken cancellationToken)
     {
-        var policy = node.PolicyOf(state) ?? node.Policy ?? node.FilePolicy;
+        var policy = state.Policy ?? node.Policy ?? node.FilePolicy;
         if (ClusterPolicy.Differences(node.FilePolicy, policy).Any())
         {
             var reports = await node.Store.GetReportsAsync(cancellationToken);

@@ -93,7 +93,13 @@ internal sealed class NodeElection(NodeContext node, NodeVoter voter)
         {
             RecordsAreOutdated = votes.Any(v => v.Vote?.RecordsAreOutdated == true),
         };
-        return request with { Server = own.Postgres, LastLeaderSighting = sighting, MissingWal = quorum.Judge(node.Self.Name).Risk };
+        return request with
+        {
+            Server = own.Postgres,
+            CannotLead = own.CannotLead,
+            LastLeaderSighting = sighting,
+            MissingWal = quorum.Judge(node.Self.Name).Risk,
+        };
 
         async Task<(string, NodeReport?)> AskAsync(string name)
         {

@@ -35,7 +35,7 @@ internal sealed class LeaseAdmission
         return new(
             r,
             Refuse(Reason.PlanStale, Mandate(r) ?? LeaseIsFree(r))
-                ?? Refuse(Reason.TargetNotEligible, DataIsCurrent(r) ?? CanBeFenced(r))
+                ?? Refuse(Reason.TargetNotEligible, DataIsCurrent(r) ?? CanBeFenced(r) ?? r.CannotLead)
                 ?? Refuse(Reason.OldPrimaryStillRunning, LastLeaderHasStopped(r))
                 ?? Refuse(Reason.DataLossNotAllowed, IsWaived(r, Waiver.DataLoss) ? null : r.MissingWal));
 

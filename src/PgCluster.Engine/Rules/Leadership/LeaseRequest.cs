@@ -28,6 +28,9 @@ internal sealed record LeaseRequest(string Node, LeaseClaim Claim, PostgresStatu
     /// <summary>Why the software watchdog could not fence this server; null if it can, or need not.</summary>
     public string? WatchdogFault { get; init; }
 
+    /// <summary><see cref="NodeReport.CannotLead"/> of this node's vote in a forced failover.</summary>
+    public string? CannotLead { get; init; }
+
     /// <summary>True while the agent is still stopping the server after the loss of its lease.</summary>
     public bool IsSteppingDown { get; init; }
 
