@@ -14,6 +14,9 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
     private const int QuotedLines = 8;
     private static readonly TimeSpan KillPoll = TimeSpan.FromMilliseconds(5);
 
+    // For a program that changes nothing. Other loops run it during a rejoin, which must not kill it as a leftover.
+    private static readonly Dictionary<string, string?> Unmarked = new() { [Mark] = null };
+
     /// <summary>Runs one to its end; however long that takes, only the token bounds it.</summary>
     /// <exception cref="PgClusterException">With its last lines when it fails.</exception>
     internal async Task<string> RunAsync(
@@ -26,7 +29,11 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
             WorkingDirectory = "/",
             Input = input,
             TakeErrorLine = takeErrorLine,
-            Environment = new Dictionary<string, string?>(environment) { [Mark] = dataDirectory, ["LC_ALL"] = "C" },
+            Environment = new Dictionary<string, string?>(environment)
+            {
+                [Mark] = environment.GetValueOrDefault(Mark, dataDirectory),
+                ["LC_ALL"] = "C",
+            },
         };
         var result = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, time, cancellationToken);
         if (result.ExitCode == 0)
@@ -74,9 +81,7 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
     /// <param name="name">The setting.</param>
     /// <param name="configuration">See <see cref="HasRestoreCommandAsync"/>.</param>
     internal async Task<string> ReadSettingAsync(string name, IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
-        (await RunAsync(
-            "postgres", ["-D", dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken))
-            .Trim();
+        (await RunAsync("postgres", ["-D", dataDirectory, .. configuration, "-C", name], Unmarked, cancellationToken)).Trim();
 
     /// <summary>Ends what an agent that died left running on this data directory.</summary>
     internal Task EndLeftoversAsync(CancellationToken cancellationToken) => KillMarkedAsync(Mark, dataDirectory, time, cancellationToken);

@@ -146,12 +146,13 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         }
         else
         {
-            // The backup cannot end while the archiver is stopped.
+            // The backup cannot end while the archiver is stopped. pgBackRest holds an advisory lock for its whole duration.
             var archiver = Assert.Single(Adapters.Process.ProcessTree.ChildrenTitled(lab.Postmaster(primary).Pid, "archiver"));
             archiver.Signal(UnixSignal.Stop);
             backup = lab.BackUpAsync();
             await Poll.UntilAsync("the backup has begun", async () => await lab.WriteAsync(
-                "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'pgBackRest%' AND query LIKE '%pg_%backup%'") != "0");
+                "SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid) "
+                + "WHERE application_name LIKE 'pgBackRest%' AND locktype = 'advisory'") != "0");
             var moving = failover == "planned" ? lab.FailOverAsync() : lab.EndPostmasterAsync(primary, UnixSignal.Kill);
             await Poll.UntilAsync("another node is the leader", async () => (await lab.Store.GetLastLeaderAsync(Token))!.Node != primary);
             archiver.Signal(UnixSignal.Continue);

@@ -63,8 +63,10 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
         {
             await recovery.RemoveLeftoversAsync(cancellationToken);
             var problem = await FindProblemAsync(server, records.Status, cancellationToken);
+
+            // A rejoin or a failover can disturb the check, so the next round confirms a new problem.
+            _checked = problem is not null && node.BackupState.Problem is null ? default : (server.PostmasterPid, node.Time.GetTimestamp());
             node.Work.UpdateBackupState(state => state with { Problem = problem });
-            _checked = (server.PostmasterPid, node.Time.GetTimestamp());
         }
 
         if (server.Role == NodeRole.Primary && node.Lease.IsHeld)
