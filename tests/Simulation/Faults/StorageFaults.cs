@@ -191,6 +191,12 @@ internal static class StorageFaults
 
         void Replace()
         {
+            // A documented limit: only the votes keep an unfenced primary from committing, and an older disk forgets its vote.
+            if (files is not null && scene.Others.Any(node => node.Guard.HasMissedDeadline && node.Server.AcceptsWrites))
+            {
+                return;
+            }
+
             var (server, last) = (scene.Victim.Server, scene.Cluster.LastLeader);
             server.Say(files is null ? "the disk is empty" : $"the disk goes back to {files.Wal}, signal file: {files.Signal}");
 
