@@ -27,7 +27,7 @@ internal sealed class LocalWal
     {
         var directory = Path.Combine(dataDirectory, "pg_wal");
         var newest = Math.Max(control.Control.Timeline, control.MinRecoveryTimeline);
-        foreach (var file in Directory.EnumerateFiles(directory))
+        foreach (var file in FilesIn(directory))
         {
             // A standby that received a new timeline says so late in its control file.
             if (WalSegment.Parse(Path.GetFileName(file), (ulong)control.SegmentBytes) is { Timeline: var timeline } && timeline > newest
@@ -58,7 +58,7 @@ internal sealed class LocalWal
     {
         const ulong AnySegmentSize = 1 << 24;
         var directory = Path.Combine(dataDirectory, "pg_wal");
-        return !Directory.Exists(directory) ? inControlFile : Directory.EnumerateFiles(directory)
+        return FilesIn(directory)
             .Select(file => WalSegment.Parse(Path.GetFileName(file), AnySegmentSize)?.Timeline ?? 0)
             .Where(timeline => timeline > inControlFile && File.Exists(Path.Combine(directory, TimelineHistory.FileName(timeline))))
             .DefaultIfEmpty(inControlFile).Max();
@@ -124,9 +124,12 @@ internal sealed class LocalWal
         }
     }
 
+    /// <summary>The directory is missing after the loss of a WAL volume.</summary>
+    private static string[] FilesIn(string directory) => Directory.Exists(directory) ? Directory.GetFiles(directory) : [];
+
     private IEnumerable<(ulong Number, string Path)> Segments()
     {
-        foreach (var path in Directory.GetFiles(_directory))
+        foreach (var path in FilesIn(_directory))
         {
             if (WalSegment.Parse(Path.GetFileName(path), _segmentBytes) is { } segment)
             {
