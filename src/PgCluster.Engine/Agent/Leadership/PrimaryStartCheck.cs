@@ -14,8 +14,13 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
     private string? _logged;
 
     /// <summary>Compares the stopped server with the leader's record and the reports in etcd. Returns the objection, or null.</summary>
-    public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken) =>
-        Compare(server, last, await node.Store.GetReportsAsync(cancellationToken));
+    public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
+    {
+        // A restored etcd also has old reports, which would hide a primary that is running.
+        using var limit = new TimeLimit(node.Config.Health.ProbeTimeout, node.Time, cancellationToken);
+        var current = node.Records.IsOutdated ? await Task.WhenAll(node.Others.Select(name => AskAsync(name, limit.Token))) : [];
+        return Compare(server, last, current.OfType<NodeReport>().Concat(await node.Store.GetReportsAsync(cancellationToken)));
+    }
 
     /// <summary>
     /// Compares the stopped server with the other agents' responses. Returns the objection, or null. After a power cut the agents start one
