@@ -277,6 +277,8 @@ case $task in
         need_dotnet
         need_servers
         case "$*" in 'test --all' | 'test --all '*monitoring* | 'test --for'*' '[Pp]ictures*) need_viewers ;; esac
+        # shellcheck disable=SC2046 # one word a package
+        case "$*" in 'test --all' | 'test --'*[Ww]indows*) install_optional 'the tests of Windows clients' $(uninstalled wine wine64) ;; esac
         case "$*" in 'test --all'* | 'test --changed' | 'test --for '*) need_hosts_and_drivers ;; esac
         # shellcheck disable=SC2046 # one word a package
         install_optional 'the native agent' $(missing_for_native)

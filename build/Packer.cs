@@ -48,6 +48,7 @@ sealed partial class Packer(Repository repository, TextWriter log)
         }
 
         CopyTree(repository.Path("module"), target);
+        CopyTree(repository.Path("examples"), Path.Combine(target, "examples"));
         foreach (var text in (string[])["LICENSE", "CHANGELOG.md"])
         {
             File.Copy(repository.Path(text), Path.Combine(target, text));

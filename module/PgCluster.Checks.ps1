@@ -1,5 +1,5 @@
-# The tests of the container that Test-PgCluster -AsPester returns: one for each check.
-param([Parameter(Mandatory)] [string] $Cluster, [Parameter(Mandatory)] [object[]] $Checks)
+# The tests of the container that -AsPester returns: one for each check.
+param([Parameter(Mandatory)] [string] $Subject, [Parameter(Mandatory)] [object[]] $Checks, [string] $Cluster)
 
 BeforeDiscovery {
     # A check can occur once for each node or pooler, and CI systems tell tests apart by name.
@@ -10,7 +10,7 @@ BeforeDiscovery {
     }
 }
 
-Describe 'Cluster <Cluster>' -Tag PgCluster -ForEach @{ Cluster = $Cluster } {
+Describe '<Subject>' -Tag PgCluster -ForEach @{ Subject = $Subject } {
     It '<Title>' -ForEach $cases {
         $text = [PgCluster.VisibleText]::Of($Check.Evidence + ($Check.Remedy ? " -> $($Check.Remedy)" : ''))
         switch ($Check.Status) {

@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client;
@@ -20,5 +21,12 @@ internal sealed partial class ClusterConnection
         var advice = ConnectionAdvice.For(
             driver, config, poolers, new ClientLogin(readOnly ? ConnectionAdvice.ReadEntryOf(database, poolers) : database, user, caFile));
         return (advice.ConnectionString, advice.Warnings);
+    }
+
+    /// <inheritdoc cref="UserQuery"/>
+    public async Task QueryAsync(string node, QueryRequest request, CancellationToken cancellationToken)
+    {
+        var config = (await _sites.NowAsync(cancellationToken)).Config;
+        await UserQuery.RunAsync(config.Node(node), config.Postgres, request, cancellationToken);
     }
 }

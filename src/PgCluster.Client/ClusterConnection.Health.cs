@@ -95,11 +95,12 @@ internal sealed partial class ClusterConnection
         var view = await viewing;
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)) : null;
         var backups = BackupCheckup.RunAsync(site.Scope, view, cancellationToken);
+        var waits = Activity.CheckAsync(view.Nodes.Select(n => n.Node), [.. view.Poolers.Select(p => p.Pooler)], cancellationToken);
         var access = AccessBypassCheckup.RunAsync(site.Scope, view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
         var servers = await settings;
         var hosts = PoolerAccess.Hosts(site.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
-        return Checkup.Run(new CheckupFacts
+        var checks = Checkup.Run(new CheckupFacts
         {
             Config = site.Config,
             OpenFiles = SecretFile.FindOpen(_file),
@@ -113,8 +114,14 @@ internal sealed partial class ClusterConnection
             ClockOffsets = await clocks,
             Settings = servers,
             Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken),
-        }).Concat(await access).Concat(await backups).Concat(await certificates).ToArray();
+        });
+        return RootCauses.Arrange([.. checks, .. await waits, .. await access, .. await backups, .. await certificates]);
     }
+
+    /// <inheritdoc cref="CheckSelection.Apply"/>
+    public async Task<IReadOnlyList<PreflightCheck>> CheckSelectedAsync(
+        string[]? include, string[]? exclude, CancellationToken cancellationToken) =>
+        CheckSelection.Apply(await CheckAsync(cancellationToken), include ?? [], exclude ?? []);
 
     /// <summary>
     /// Identifies the process whose restart shows that a node was restarted: its agent, or else its server. Null while it is down.

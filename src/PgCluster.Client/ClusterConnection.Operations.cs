@@ -33,6 +33,11 @@ internal sealed partial class ClusterConnection
 
     public async Task<IOperation<NodeSuspension?>> PrepareAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
     {
+        if (request.ShutDown)
+        {
+            Require(ManagerCapability.ServerControl, "stopping PostgreSQL");
+        }
+
         Require(ManagerCapability.Agents, "taking a node out of service", ManagerTask.ChangeNode);
         return await PrepareDrainAsync(request, cancellationToken);
     }
@@ -44,6 +49,16 @@ internal sealed partial class ClusterConnection
         var suspension = await PlanAsync(cluster => new NodeSuspensionOperation(cluster, Resolved()), needs: null, cancellationToken);
         return DelegatedOperation.Of(suspension, order => order with { Suspension = Resolved() });
     }
+
+    /// <summary>Plans the start of servers that are down.</summary>
+    public async Task<IOperation> PrepareAsync(StartRequest request, CancellationToken cancellationToken) => await PlanAsync(
+        cluster => new StartOperation(cluster, request with { Nodes = [.. request.Nodes.Select(Named)] }),
+        needs: (ManagerCapability.ServerControl, "starting PostgreSQL", ManagerTask.Other), cancellationToken);
+
+    /// <summary>Plans the termination of sessions.</summary>
+    public async Task<IOperation<IReadOnlyList<ServerActivity>>> PrepareAsync(
+        StopActivityRequest request, CancellationToken cancellationToken) =>
+        await PlanAsync(cluster => new StopActivityOperation(cluster, request), needs: null, cancellationToken);
 
     public async Task<IOperation> PrepareAsync(DaemonUpgradeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new DaemonUpgradeOperation(cluster, request),

@@ -38,6 +38,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
 
     public string Name => _file.Name;
 
+    public ActivityClient Activity => new(this, _sites);
+
     public BackupClient Backups => new(this, _sites);
 
     public DaemonClient Daemons => new(_sites);

@@ -11,7 +11,15 @@ internal sealed class SettingsClient(ClusterConnection connection, ClusterSites 
 {
     public async Task<IOperation<IReadOnlyList<SettingChange>>> PrepareAsync(SettingsRequest request, CancellationToken cancellationToken)
     {
-        var change = new SettingsOperation(await SettingsScopeAsync(cancellationToken), request);
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        if (await OfflineResetOperation.AppliesAsync(cluster, request, cancellationToken))
+        {
+            var reset = new OfflineResetOperation(cluster, request);
+            await reset.PlanAsync(cancellationToken);
+            return reset;
+        }
+
+        var change = new SettingsOperation(cluster, request);
         await change.PlanAsync(cancellationToken);
         return new SettingsChange(DelegatedOperation.Of(change, order => order with { Settings = request }), change.Details);
     }

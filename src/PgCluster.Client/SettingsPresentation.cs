@@ -24,7 +24,8 @@ internal static class SettingsPresentation
     public static string Summarize(OperationReport report) => report.Outcome switch
     {
         OperationOutcome.Succeeded =>
-            $"Changed the settings of cluster '{report.Cluster}': {report.Steps.Last(s => s.Name == StepNames.Verify).Detail}.",
+            $"Changed the settings of cluster '{report.Cluster}': "
+            + $"{report.Steps.LastOrDefault(s => s.Name == StepNames.Verify)?.Detail ?? "the agents use them at the next start"}.",
         OperationOutcome.RolledBack => $"The change of settings in cluster '{report.Cluster}' was rolled back: {report.Error}.",
         _ => $"The change of settings in cluster '{report.Cluster}' failed: "
             + $"{string.Join("; ", report.Steps.Where(s => !s.Succeeded).Select(s => s.Detail))}.",

@@ -376,7 +376,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
         facts = facts with { Resumes = new SwitchoverDefinition(options, options.Engine).CanResumeFrom(interrupted) };
         var assessment = SwitchoverPreflight.Assess(facts, options);
-        PreflightCheck[] tried = assessment.Ready && !(facts.Resumes && options.CopySchema)
+        PreflightCheck[] tried = assessment.AllowsSchemaTrial && !(facts.Resumes && options.CopySchema)
             ? [await SchemaTrial.RunAsync(_away.Databases, options, _time, cancellationToken)]
             : [];
         return (new SwitchoverDefinition(options, assessment.Engine), _away, [.. assessment.Checks, .. tried]);

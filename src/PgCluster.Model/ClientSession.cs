@@ -29,4 +29,7 @@ public abstract record ServerSession
 
     /// <summary>The age of the session in seconds. For a <see cref="PauseBlocker"/>, the age of its transaction.</summary>
     public double AgeSeconds { get; init; }
+
+    /// <inheritdoc/>
+    public sealed override string ToString() => $"pid {Pid} on {Node}";
 }

@@ -51,6 +51,9 @@ public sealed record ClusterBackup
 
     /// <summary>The id of the <c>Backup-PgCluster</c> call that requested the backup; null for any other backup.</summary>
     public string? RequestId { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => Label;
 }
 
 /// <summary>A period for which the repository has a backup and all WAL.</summary>
@@ -81,7 +84,10 @@ public sealed record RestorableRange
     public string? MissingSegment { get; init; }
 
     /// <summary>The labels of the range's backups, oldest first.</summary>
-    public IReadOnlyList<string> Backups { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Backups { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{From:u} to {To:u} on timeline {Timeline}";
 }
 
 /// <summary>The result of a test restore.</summary>
@@ -110,4 +116,7 @@ public sealed record BackupTestResult
 
     /// <summary>The size of the restored files and the replayed WAL, in bytes.</summary>
     public long Bytes { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Label}: {Error ?? "passed"}";
 }

@@ -31,7 +31,7 @@ public sealed record ClusterDaemon
     public required DateTimeOffset StartedAt { get; init; }
 
     /// <summary>The purpose and address of each listening socket.</summary>
-    public IReadOnlyList<string> Listeners { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Listeners { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>The number of client connections, updated every second.</summary>
     public int Connections { get; init; }
@@ -60,6 +60,9 @@ public sealed record ClusterDaemon
         ArgumentNullException.ThrowIfNull(other);
         return (Machine, Name, Pid, StartTicks) == (other.Machine, other.Name, other.Pid, other.StartTicks);
     }
+
+    /// <summary>CLUSTER/NAME, which the cmdlets accept as a name.</summary>
+    public override string ToString() => $"{Cluster}/{Name}";
 }
 
 /// <summary>The state of a daemon.</summary>

@@ -60,6 +60,9 @@ public sealed record ClusterEvent
 
     /// <summary>When this watch received the event.</summary>
     public DateTimeOffset ObservedAt { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Cluster}: {Evidence}";
 }
 
 /// <summary>The kinds of cluster event.</summary>

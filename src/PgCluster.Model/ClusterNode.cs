@@ -58,7 +58,7 @@ public sealed record ClusterNode
     public int SyncPriority { get; init; }
 
     /// <summary>The nodes that this node prefers to the primary as its upstream; empty unless it is a cascading standby.</summary>
-    public IReadOnlyList<string> ReplicateFrom { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> ReplicateFrom { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>True when other nodes take their base backups from this standby.</summary>
     public bool CloneFrom { get; init; }
@@ -67,13 +67,13 @@ public sealed record ClusterNode
     public bool NoLoadBalance { get; init; }
 
     /// <summary>The node's labels, each in the form name=value.</summary>
-    public IReadOnlyList<string> Tags { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Tags { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>
     /// The node options in etcd that differ from the caller's configuration file, as file -> etcd, for
     /// example weight: 0 -> 10. The value in etcd applies on every node.
     /// </summary>
-    public IReadOnlyList<string> Overrides { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Overrides { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>The user, end time and reason when the node is out of service; otherwise null.</summary>
     public string? Suspended { get; init; }
@@ -82,7 +82,7 @@ public sealed record ClusterNode
     public bool PendingRestart => PendingSettings.Count > 0;
 
     /// <summary>The settings that need a restart, with the current and the new value, for example max_connections: 100 -> 200.</summary>
-    public IReadOnlyList<string> PendingSettings { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> PendingSettings { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>PostgreSQL's server_version, for example 15.18; null when unknown.</summary>
     public string? ServerVersion { get; init; }
@@ -101,6 +101,9 @@ public sealed record ClusterNode
 
     /// <summary>The observation on which the state is based.</summary>
     public string Evidence { get; init; } = "";
+
+    /// <summary>CLUSTER/NAME, which the cmdlets accept as a name.</summary>
+    public override string ToString() => $"{Cluster}/{Name}";
 }
 
 /// <summary>Whether a PostgreSQL server is a primary or a standby.</summary>

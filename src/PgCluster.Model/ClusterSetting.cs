@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace PgCluster;
 
 /// <summary>The value of a PostgreSQL setting on the nodes that agree on it. Secret values are masked.</summary>
@@ -12,11 +14,23 @@ public sealed record ClusterSetting
     /// <summary>The value in force, without the overrides of roles and databases.</summary>
     public required string Value { get; init; }
 
+    /// <summary>
+    /// <see cref="Value"/> for comparisons: a Boolean, a number, a number of bytes, a <see cref="TimeSpan"/> or a string.
+    /// </summary>
+    [JsonIgnore]
+    public object TypedValue => SettingValue.Parse(Value, Type, Unit);
+
+    /// <summary>The type in pg_settings: bool, integer, real, enum or string. Null if no loaded module defines the setting.</summary>
+    public string? Type { get; init; }
+
+    /// <summary>The unit of a value that has none, such as 8kB or ms; null if the setting is not a size or a duration.</summary>
+    public string? Unit { get; init; }
+
     /// <summary>Where the value comes from.</summary>
     public required SettingSource Source { get; init; }
 
     /// <summary>The nodes that have this value from this source.</summary>
-    public required IReadOnlyList<string> Nodes { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<string> Nodes { get; init => field = ValueList.Of(value); }
 
     /// <summary>True when another node has a different value.</summary>
     public bool Differs { get; init; }
@@ -26,6 +40,9 @@ public sealed record ClusterSetting
 
     /// <summary>The value after the next restart; null when no restart is pending.</summary>
     public string? PendingValue { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Name} = {Value}";
 }
 
 /// <summary>The source of a setting's value.</summary>
@@ -63,6 +80,9 @@ public sealed record SettingChange(string Node, string Name, string OldValue, st
 
     /// <summary>The source that overrules the requested value on this node; null when none does.</summary>
     public SettingSource? OverruledBy { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Name} on {Node}: {OldValue} -> {NewValue}";
 }
 
 /// <summary>What a node needs to use a new value.</summary>
@@ -84,7 +104,11 @@ public enum SettingAction
 /// <param name="Expected">The expected value; empty for none.</param>
 /// <param name="Actual">The actual value; empty for none.</param>
 /// <param name="Cause">Why the values differ.</param>
-public sealed record SettingDifference(string Name, string Node, string Expected, string Actual, string Cause);
+public sealed record SettingDifference(string Name, string Node, string Expected, string Actual, string Cause)
+{
+    /// <inheritdoc/>
+    public override string ToString() => $"{Name} {Node}: {Cause}";
+}
 
 /// <summary>A rule of pg_hba.conf. Secret options are masked.</summary>
 public sealed record ClusterAccessRule
@@ -112,4 +136,7 @@ public sealed record ClusterAccessRule
 
     /// <summary>The whole line.</summary>
     public required string Rule { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => Rule;
 }

@@ -28,7 +28,7 @@ public sealed record ClusterSummary
     public SynchronousMode SynchronousMode { get; init; }
 
     /// <summary>Names of the synchronous standbys.</summary>
-    public IReadOnlyList<string> SynchronousStandbys { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> SynchronousStandbys { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>
     /// The acknowledged commits that a loss of the primary could cost now, in one line. It begins with "none" when no commit is at risk.
@@ -57,10 +57,13 @@ public sealed record ClusterSummary
     public string Failover => Suspension?.ToString() ?? (!Quorum ? "unknown" : Automatic ? "automatic" : "manual");
 
     /// <summary>The nodes that are out of service.</summary>
-    public IReadOnlyList<NodeSuspension> SuspendedNodes { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<NodeSuspension> SuspendedNodes { get; init => field = ValueList.Of(value); } = ValueList.Empty<NodeSuspension>();
 
     /// <summary>The configuration file that the connection was opened with; null when there is none.</summary>
     public string? ConfigFile { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => Name;
 }
 
 /// <summary>The software that manages a cluster's failovers.</summary>

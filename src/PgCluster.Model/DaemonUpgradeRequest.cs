@@ -4,7 +4,7 @@ namespace PgCluster;
 public sealed record DaemonUpgradeRequest
 {
     /// <summary>The names of the daemons to upgrade; null for all.</summary>
-    public IReadOnlyList<string>? Names { get; init => field = Indexable.Of(value); }
+    public IReadOnlyList<string>? Names { get; init => field = ValueList.Of(value); }
 
     /// <summary>How long the old process may keep its connections; null for its agent.drain_timeout.</summary>
     public TimeSpan? DrainTimeout { get; init; }
@@ -26,4 +26,8 @@ public sealed record DaemonUpgradeRequest
 /// <param name="ElapsedMs">The duration of the dry run in milliseconds.</param>
 /// <param name="Detail">The resources that the successor could inherit, or the cause of the failure.</param>
 public sealed record DaemonRehearsal(
-    string Cluster, string Name, string Machine, bool Succeeded, string Version, string NewVersion, double ElapsedMs, string Detail);
+    string Cluster, string Name, string Machine, bool Succeeded, string Version, string NewVersion, double ElapsedMs, string Detail)
+{
+    /// <inheritdoc/>
+    public override string ToString() => $"{Name}: {Detail}";
+}

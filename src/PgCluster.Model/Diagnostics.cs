@@ -6,7 +6,11 @@ namespace PgCluster;
 /// <param name="Name">The receiver's name in <c>[[notifications]]</c>.</param>
 /// <param name="Delivered">True when the receiver accepted the notification.</param>
 /// <param name="Error">The cause of the failure; null when the notification was delivered.</param>
-public sealed record NotificationResult(string Cluster, string Node, string Name, bool Delivered, string? Error);
+public sealed record NotificationResult(string Cluster, string Node, string Name, bool Delivered, string? Error)
+{
+    /// <inheritdoc/>
+    public override string ToString() => $"{Node} to {Name}: {Error ?? "delivered"}";
+}
 
 /// <summary>The program that wrote a log line.</summary>
 public enum LogSource
@@ -25,7 +29,11 @@ public enum LogSource
 /// <param name="Source">The program that wrote the line.</param>
 /// <param name="Level">The severity in that program's terms, such as Information, Warning, LOG or FATAL.</param>
 /// <param name="Message">The text, truncated where a secret or user data could begin.</param>
-public sealed record ClusterLogEntry(string Cluster, string Node, DateTimeOffset Time, LogSource Source, string Level, string Message);
+public sealed record ClusterLogEntry(string Cluster, string Node, DateTimeOffset Time, LogSource Source, string Level, string Message)
+{
+    /// <inheritdoc/>
+    public override string ToString() => $"{Time:u} {Node} {Level}: {Message}";
+}
 
 /// <summary>One certificate of <c>New-PgClusterCertificate</c>.</summary>
 /// <param name="Name">The name of the host or user that the certificate identifies.</param>
@@ -38,5 +46,8 @@ public sealed record ClusterCertificate(
     string Name, string Role, IReadOnlyList<string> Hosts, string Path, DateTimeOffset ExpiresAt, bool IsNew)
 {
     /// <summary>The host names and addresses for which the certificate is valid.</summary>
-    public IReadOnlyList<string> Hosts { get; init => field = Indexable.Of(value); } = Indexable.Of(Hosts);
+    public IReadOnlyList<string> Hosts { get; init => field = ValueList.Of(value); } = ValueList.Of(Hosts);
+
+    /// <inheritdoc/>
+    public override string ToString() => Path;
 }

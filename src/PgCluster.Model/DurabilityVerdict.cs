@@ -13,7 +13,7 @@ public sealed record DurabilityVerdict
     public required string Lost { get; init; }
 
     /// <summary>All nodes that fail.</summary>
-    public IReadOnlyList<string> LostNodes { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> LostNodes { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>True when the remaining or newly elected primary has every acknowledged commit.</summary>
     public bool Survives { get; init; }
@@ -31,7 +31,7 @@ public sealed record DurabilityVerdict
     public int R { get; init; }
 
     /// <summary>The listed standbys that survive and can vote.</summary>
-    public IReadOnlyList<string> Votes { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Votes { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>True when commits continue after the failure without a change of synchronous_standby_names.</summary>
     public bool CommitsGoOn { get; init; }
@@ -41,6 +41,9 @@ public sealed record DurabilityVerdict
 
     /// <summary>The recommended action; empty when none is needed.</summary>
     public string Advice { get; init; } = "";
+
+    /// <inheritdoc/>
+    public override string ToString() => $"loss of {Lost}: {(Survives ? "no commit is lost" : "commits can be lost")}";
 }
 
 /// <summary>The extent of a simulated failure.</summary>

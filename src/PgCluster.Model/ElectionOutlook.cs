@@ -22,5 +22,8 @@ public sealed record ElectionOutlook
     public string Evidence { get; init; } = "";
 
     /// <summary>Every node, the best first, with the reasons for its rank or exclusion.</summary>
-    public IReadOnlyList<CandidateVerdict> Candidates { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<CandidateVerdict> Candidates { get; init => field = ValueList.Of(value); } = ValueList.Empty<CandidateVerdict>();
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Cluster}: {Winner ?? "no node"} would be elected";
 }

@@ -58,7 +58,7 @@ public static class OperationFacts
             ? string.Join(", ", nodes)
             : "none";
 
-    /// <summary>The check's name, evidence and remedy in one line.</summary>
+    /// <summary>The check in one line. The evidence comes first, because the name states the condition that does not hold.</summary>
     public static string InOneLine(this PreflightCheck check) =>
-        $"{check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}";
+        $"{check.Evidence} (check {check.Name}){(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}";
 }

@@ -1,4 +1,3 @@
-using System.Collections.ObjectModel;
 using System.Text;
 
 namespace PgCluster;
@@ -43,19 +42,19 @@ public enum LostWriteKind
 /// <param name="Table">The table or partition with its schema, quoted as in SQL; null for a change of the database.</param>
 public sealed record LostWrite(LostWriteKind Kind, string Database, string? Table)
 {
-    private static readonly IReadOnlyDictionary<string, string?> None = ReadOnlyDictionary<string, string?>.Empty;
+    private static readonly IReadOnlyDictionary<string, string?> None = ValueDictionary<string?>.None;
 
     /// <summary>The partitioned table at the root of a partition's tree; null for other tables.</summary>
     public string? PartitionOf { get; init; }
 
     /// <summary>The row's key by column name; empty for a table without a key.</summary>
-    public IReadOnlyDictionary<string, string?> Key { get; init; } = None;
+    public IReadOnlyDictionary<string, string?> Key { get; init => field = ValueDictionary<string?>.Of(value); } = None;
 
     /// <summary>All columns at the fork, as text; a null value is NULL. Empty except for an update or a delete.</summary>
-    public IReadOnlyDictionary<string, string?> OldValues { get; init; } = None;
+    public IReadOnlyDictionary<string, string?> OldValues { get; init => field = ValueDictionary<string?>.Of(value); } = None;
 
     /// <summary>All columns after the lost commits, as text; a null value is NULL. Empty except for an insert or an update.</summary>
-    public IReadOnlyDictionary<string, string?> NewValues { get; init; } = None;
+    public IReadOnlyDictionary<string, string?> NewValues { get; init => field = ValueDictionary<string?>.Of(value); } = None;
 
     /// <summary>The description of a change that is not a row; null for a row.</summary>
     public string? Detail { get; init; }

@@ -39,7 +39,10 @@ public sealed record NodeHealth
     public string Evidence { get; init; } = "";
 
     /// <summary>Each observer's vote, sorted by name.</summary>
-    public IReadOnlyList<NodeVote> Votes { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<NodeVote> Votes { get; init => field = ValueList.Of(value); } = ValueList.Empty<NodeVote>();
+
+    /// <summary>CLUSTER/NAME, which the cmdlets accept as a name.</summary>
+    public override string ToString() => $"{Cluster}/{Name}";
 }
 
 /// <summary>The health of a node, according to one observer or to their quorum.</summary>

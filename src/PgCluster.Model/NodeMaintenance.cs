@@ -25,8 +25,11 @@ public sealed record NodeMaintenance
     public WriteGapReport? Clients { get; init; }
 
     /// <summary>The output of the script block.</summary>
-    public IReadOnlyList<object> Output { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<object> Output { get; init => field = ValueList.Of(value); } = ValueList.Empty<object>();
 
     /// <summary>The error message; null when there was no error.</summary>
     public string? Error { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"maintenance of {Name}: {Error ?? "succeeded"}";
 }

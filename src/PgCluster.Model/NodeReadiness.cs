@@ -6,7 +6,7 @@ namespace PgCluster;
 public sealed record NodeReadiness(string Name, IReadOnlyList<string> Missing)
 {
     /// <summary>A description of each unmet condition; empty when the node is ready.</summary>
-    public IReadOnlyList<string> Missing { get; init => field = Indexable.Of(value); } = Indexable.Of(Missing);
+    public IReadOnlyList<string> Missing { get; init => field = ValueList.Of(value); } = ValueList.Of(Missing);
 
     /// <summary>True when every condition is met.</summary>
     public bool IsReady => Missing.Count == 0;

@@ -32,8 +32,11 @@ public sealed record NodeSuspension
     /// <summary>True when the node was drained: another node has its replication role, and it is a Spare until it is resumed.</summary>
     public bool HandsOver { get; init; }
 
+    /// <summary>True if Stop-PgClusterNode created the suspension, so that Start-PgClusterNode ends it.</summary>
+    public bool EndsAtStart { get; init; }
+
     /// <summary>The client sessions that remained at the drain timeout; null when sessions were not drained.</summary>
-    public IReadOnlyList<ClientSession>? Sessions { get; init => field = Indexable.Of(value); }
+    public IReadOnlyList<ClientSession>? Sessions { get; init => field = ValueList.Of(value); }
 
     /// <summary>The user, end time and reason.</summary>
     public override string ToString() => string.Create(
@@ -58,6 +61,9 @@ public sealed record NodeSuspensionRequest
     /// True to give the node's replication role to another node, and to fail over if it is the primary. It becomes a Spare.
     /// </summary>
     public bool HandsOver { get; init; }
+
+    /// <summary>True to shut down PostgreSQL after the drain. An existing suspension is kept.</summary>
+    public bool ShutDown { get; init; }
 
     /// <summary>
     /// The timeout of the whole operation; null for only the timeouts of its steps. On expiry, all steps except a failover are undone.

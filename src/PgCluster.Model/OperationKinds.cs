@@ -20,6 +20,9 @@ internal static class OperationKinds
     public const string Resume = "resume";
     public const string SuspendNode = "suspend-node";
     public const string ResumeNode = "resume-node";
+    public const string StartNode = "start-node";
+    public const string StopNode = "stop-node";
+    public const string StopActivity = "stop-activity";
     public const string Create = "create";
     public const string Initialize = "initialize";
     public const string Replace = "replace";

@@ -28,16 +28,16 @@ public sealed record OperationPlan
     public long Revision { get; init; }
 
     /// <summary>The steps in order.</summary>
-    public IReadOnlyList<PlanStep> Steps { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<PlanStep> Steps { get; init => field = ValueList.Of(value); } = ValueList.Empty<PlanStep>();
 
     /// <summary>The checks and their results.</summary>
-    public IReadOnlyList<PreflightCheck> Checks { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<PreflightCheck> Checks { get; init => field = ValueList.Of(value); } = ValueList.Empty<PreflightCheck>();
 
     /// <summary>Every node's eligibility for promotion.</summary>
-    public IReadOnlyList<CandidateVerdict> Candidates { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<CandidateVerdict> Candidates { get; init => field = ValueList.Of(value); } = ValueList.Empty<CandidateVerdict>();
 
     /// <summary>The sessions that would block the pause of a pooler.</summary>
-    public IReadOnlyList<PauseBlocker> Blockers { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<PauseBlocker> Blockers { get; init => field = ValueList.Of(value); } = ValueList.Empty<PauseBlocker>();
 
     /// <summary>The state of the nodes when a failover was planned.</summary>
     internal IReadOnlyList<ClusterNode>? Nodes { get; init; }
@@ -50,6 +50,9 @@ public sealed record OperationPlan
 
     /// <summary>The actions that an external cluster manager predicts; null when none was asked.</summary>
     internal string? Forecast { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"plan of a {Kind} in {Cluster}";
 }
 
 /// <summary>One step of a plan.</summary>
@@ -61,7 +64,11 @@ public sealed record OperationPlan
 /// <param name="Undo">The action that undoes the step; empty when none is needed.</param>
 /// <param name="PointOfNoReturn">True when the operation can no longer be undone after this step, and always runs to its end.</param>
 public sealed record PlanStep(
-    int Number, string Name, string Description, string Node, double BudgetSeconds, string Undo = "", bool PointOfNoReturn = false);
+    int Number, string Name, string Description, string Node, double BudgetSeconds, string Undo = "", bool PointOfNoReturn = false)
+{
+    /// <inheritdoc/>
+    public override string ToString() => $"{Number} {Name}";
+}
 
 /// <summary>Whether a node is eligible for promotion, with the reasons.</summary>
 /// <param name="Node">The node's name.</param>
@@ -71,5 +78,8 @@ public sealed record PlanStep(
 public sealed record CandidateVerdict(string Node, bool Eligible, int Rank, IReadOnlyList<string> Reasons)
 {
     /// <summary>The reasons for the node's exclusion or rank.</summary>
-    public IReadOnlyList<string> Reasons { get; init => field = Indexable.Of(value); } = Indexable.Of(Reasons);
+    public IReadOnlyList<string> Reasons { get; init => field = ValueList.Of(value); } = ValueList.Of(Reasons);
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Node}: {(Eligible ? "eligible" : "not eligible")}";
 }

@@ -57,7 +57,7 @@ public sealed record OperationReport
     public double? WriteGapSeconds { get; init; }
 
     /// <summary>Every step, including undo steps, in the order of execution.</summary>
-    public required IReadOnlyList<StepReport> Steps { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<StepReport> Steps { get; init => field = ValueList.Of(value); }
 
     /// <summary>The error message; null when there was no error.</summary>
     public string? Error { get; init; }
@@ -70,6 +70,9 @@ public sealed record OperationReport
 
     /// <summary>The plan. Only the process that ran the operation has it.</summary>
     internal OperationPlan? Plan { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Kind} in {Cluster}: {Outcome}";
 }
 
 /// <summary>The outcome of an operation.</summary>
@@ -94,7 +97,11 @@ public enum OperationOutcome
 /// <param name="Succeeded">True when the step succeeded.</param>
 /// <param name="Detail">The step's findings or actions, or the error when it failed.</param>
 public sealed record StepReport(
-    string Name, StepPhase Phase, string Node, double StartedSeconds, double ElapsedSeconds, bool Succeeded, string Detail = "");
+    string Name, StepPhase Phase, string Node, double StartedSeconds, double ElapsedSeconds, bool Succeeded, string Detail = "")
+{
+    /// <inheritdoc/>
+    public override string ToString() => OperationTimeline.Label(this) + (Succeeded ? "" : " (failed)");
+}
 
 /// <summary>The phase of a step in a report.</summary>
 public enum StepPhase

@@ -22,19 +22,22 @@ public sealed record PlaygroundInfo
     public string PasswordFile { get; init; } = "";
 
     /// <summary>etcd's client endpoints.</summary>
-    public required IReadOnlyList<string> EtcdEndpoints { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<string> EtcdEndpoints { get; init => field = ValueList.Of(value); }
 
     /// <summary>The PostgreSQL servers.</summary>
-    public required IReadOnlyList<PlaygroundServer> Servers { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<PlaygroundServer> Servers { get; init => field = ValueList.Of(value); }
 
     /// <summary>The poolers: one for each node, and one for the application.</summary>
-    public required IReadOnlyList<PlaygroundPooler> Poolers { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<PlaygroundPooler> Poolers { get; init => field = ValueList.Of(value); }
 
     /// <summary>All processes of the playground.</summary>
-    public required IReadOnlyList<PlaygroundProcess> Processes { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<PlaygroundProcess> Processes { get; init => field = ValueList.Of(value); }
 
     /// <summary>True when every process is running.</summary>
     public bool Running { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => Name;
 }
 
 /// <summary>A PostgreSQL server of a playground.</summary>
@@ -44,17 +47,29 @@ public sealed record PlaygroundInfo
 /// <param name="DataDirectory">The data directory. With Pacemaker, this is the path on the simulated host.</param>
 /// <param name="Agent">The agent's address as host:port.</param>
 /// <param name="Http">The base URL of the agent's HTTP endpoints.</param>
-public sealed record PlaygroundServer(string Name, string Uri, int Pid, string DataDirectory, string Agent, string Http);
+public sealed record PlaygroundServer(string Name, string Uri, int Pid, string DataDirectory, string Agent, string Http)
+{
+    /// <inheritdoc/>
+    public override string ToString() => Name;
+}
 
 /// <summary>A PgBouncer of a playground.</summary>
 /// <param name="Name">The pooler's name.</param>
 /// <param name="Uri">The libpq URI for clients.</param>
 /// <param name="Pid">Process id; 0 when it does not run.</param>
 /// <param name="ConfigFile">The generated ini file.</param>
-public sealed record PlaygroundPooler(string Name, string Uri, int Pid, string ConfigFile);
+public sealed record PlaygroundPooler(string Name, string Uri, int Pid, string ConfigFile)
+{
+    /// <inheritdoc/>
+    public override string ToString() => Name;
+}
 
 /// <summary>A process of a playground.</summary>
 /// <param name="Name">The process's name, for example agent-pg01.</param>
 /// <param name="Pid">Process id; 0 when it does not run.</param>
 /// <param name="LogFile">The process's log file.</param>
-public sealed record PlaygroundProcess(string Name, int Pid, string LogFile);
+public sealed record PlaygroundProcess(string Name, int Pid, string LogFile)
+{
+    /// <inheritdoc/>
+    public override string ToString() => Name;
+}

@@ -1,11 +1,9 @@
-using System.Collections.ObjectModel;
-
 namespace PgCluster;
 
 /// <summary>One PgBouncer of a cluster, as its controller (an agent or a proxy) reports it.</summary>
 public sealed record PoolerInfo
 {
-    private static readonly IReadOnlyDictionary<string, string> NoReadDatabases = ReadOnlyDictionary<string, string>.Empty;
+    private static readonly IReadOnlyDictionary<string, string> NoReadDatabases = ValueDictionary<string>.None;
 
     /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
@@ -47,13 +45,14 @@ public sealed record PoolerInfo
     public string? PointsTo { get; init; }
 
     /// <summary>The databases that the pooler serves.</summary>
-    public IReadOnlyList<string> Databases { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Databases { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>The server that the read-only entries point to, as host:port; null when the pooler has none.</summary>
     public string? ReadsFrom { get; init; }
 
     /// <summary>The name of the read-only entry for each of <see cref="Databases"/> that has one.</summary>
-    public IReadOnlyDictionary<string, string> ReadDatabases { get; init => field = value ?? NoReadDatabases; } = NoReadDatabases;
+    public IReadOnlyDictionary<string, string> ReadDatabases { get; init => field = ValueDictionary<string>.Of(value); } =
+        NoReadDatabases;
 
     /// <summary>
     /// The error that keeps the proxy from repointing the pooler, where the cluster has no etcd to report it in; otherwise null.
@@ -86,6 +85,9 @@ public sealed record PoolerInfo
 
     /// <summary>The observation on which the state is based.</summary>
     public string Evidence { get; init; } = "";
+
+    /// <summary>CLUSTER/NAME, which the cmdlets accept as a name.</summary>
+    public override string ToString() => $"{Cluster}/{Name}";
 }
 
 /// <summary>Whether a pooler serves its clients.</summary>
@@ -138,6 +140,9 @@ public sealed record PoolerSettings
 
     /// <summary>client_tls_sslmode, for example disable or require.</summary>
     public string? ClientTlsMode { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"max_client_conn = {MaxClientConnections}, query_wait_timeout = {QueryWaitTimeoutSeconds}";
 }
 
 /// <summary>A current or past pause of a pooler.</summary>
@@ -157,6 +162,9 @@ public sealed record PoolerPause
 
     /// <summary>The reason why the pause ended; empty while it lasts.</summary>
     public string EndedBy { get; init; } = "";
+
+    /// <inheritdoc/>
+    public override string ToString() => $"paused by {Holder} at {Since:u}";
 }
 
 /// <summary>A pause that expires automatically. Its id is the token that is needed to resume the pooler earlier.</summary>
@@ -176,4 +184,7 @@ public sealed record PauseLease
 
     /// <summary>When the controller resumes the pooler at the latest, by its clock.</summary>
     public required DateTimeOffset ExpiresAt { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"paused by {Holder} until {ExpiresAt:u}";
 }

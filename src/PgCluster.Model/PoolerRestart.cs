@@ -61,8 +61,11 @@ public sealed record PoolerRestart
     /// The settings and databases that differ in the new process, as "name: before -> now". The cause is a changed file, or a change that
     /// was applied only on the admin console.
     /// </summary>
-    public IReadOnlyList<string> Changes { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Changes { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>Milliseconds from the start of the new process to its first response. Clients wait for a part of this time.</summary>
     public double ElapsedMs { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"restart of {Pooler}";
 }

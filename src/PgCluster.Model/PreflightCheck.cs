@@ -11,6 +11,18 @@ public sealed record PreflightCheck(
 {
     /// <summary>The name of the check whose evidence is Pacemaker's prediction (crm_simulate).</summary>
     public const string PacemakerWouldDo = "PacemakerWouldDo";
+
+    /// <summary>The node that has the problem; null if the result is not attributed to one node.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>The name of the check that reports the root cause of this problem; null if this result is a root cause.</summary>
+    public string? CausedBy { get; init; }
+
+    /// <summary>The complete list of the tables, roles, slots or sessions of which <see cref="Evidence"/> may name only some.</summary>
+    public IReadOnlyList<string> Objects { get; init => field = ValueList.Of(value ?? []); } = ValueList.Empty<string>();
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Status}: {Evidence} (check {Name})";
 }
 
 /// <summary>The status of a check.</summary>

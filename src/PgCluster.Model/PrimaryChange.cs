@@ -44,7 +44,7 @@ public sealed record PrimaryChange
     public string? Previous { get; init; }
 
     /// <summary>The servers that accept writes in a split brain, or that did when it ends. Empty for other events.</summary>
-    public IReadOnlyList<WritingNode> Writers { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<WritingNode> Writers { get; init => field = ValueList.Of(value); } = ValueList.Empty<WritingNode>();
 
     /// <summary>
     /// The holder of the leader lease when a split brain begins or ends; null when there is none, or etcd does not respond.
@@ -61,6 +61,9 @@ public sealed record PrimaryChange
 
     /// <summary>When this watch received the event.</summary>
     public DateTimeOffset ObservedAt { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Cluster}: {Kind}, primary {Primary ?? "none"}";
 }
 
 /// <summary>A server that a direct SQL probe found writable.</summary>

@@ -16,16 +16,19 @@ public sealed record QuorumStatus
     public int Needed { get; init; }
 
     /// <summary>The observers that have a vote: those that probed within health.observer_timeout.</summary>
-    public IReadOnlyList<string> Voters { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Voters { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>The observers that are reporting: those that probed within health.failover_timeout.</summary>
-    public IReadOnlyList<string> Present { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Present { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>The observers and configured agents that are not reporting.</summary>
-    public IReadOnlyList<string> Missing { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Missing { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>The details of each observer.</summary>
-    public IReadOnlyList<QuorumVoter> Observers { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<QuorumVoter> Observers { get; init => field = ValueList.Of(value); } = ValueList.Empty<QuorumVoter>();
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Cluster}: {(HasQuorum ? "quorum" : "no quorum")}";
 }
 
 /// <summary>A health observer: an agent, or a <c>pgcluster observe</c> process.</summary>
@@ -47,7 +50,7 @@ public sealed record QuorumVoter
     public double? AgeSeconds { get; init; }
 
     /// <summary>The nodes that it probed successfully within health.failover_timeout.</summary>
-    public IReadOnlyList<string> SeesHealthy { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> SeesHealthy { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>The reason why the observer is missing; empty when it is reporting.</summary>
     public string Evidence { get; init; } = "";

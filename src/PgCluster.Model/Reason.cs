@@ -156,4 +156,7 @@ public enum Reason
 
     /// <summary>Patroni could not be queried, or rejected a request.</summary>
     PatroniUnavailable,
+
+    /// <summary>PostgreSQL rejected the login or a statement of Invoke-PgQuery.</summary>
+    QueryFailed,
 }

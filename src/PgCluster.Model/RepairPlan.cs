@@ -52,6 +52,9 @@ public sealed record RepairPlan
 
     /// <summary>The checks and steps. The plan has steps only when the repair may run.</summary>
     public required OperationPlan Operation { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"repair of {Name}: {Why}";
 }
 
 /// <summary>The method by which a node rejoins as a standby.</summary>

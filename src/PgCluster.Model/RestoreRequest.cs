@@ -51,6 +51,9 @@ public sealed record RestorePlan
 
     /// <summary>The steps and checks.</summary>
     public required OperationPlan Operation { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"restore of {Label} to {Target}";
 }
 
 /// <summary>A temporary server on a restored backup. It accepts the logins of the node's own server.</summary>
@@ -63,4 +66,7 @@ public sealed record RestoredServer(string Node, string Host, int Port, string L
 {
     /// <summary>The time of the last commit that was replayed; null when none followed the backup.</summary>
     public DateTimeOffset? LastCommitAt { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Host}:{Port}";
 }

@@ -37,6 +37,9 @@ public sealed record RoleMember
 
     /// <summary>True when the node is being drained, and must become a Spare.</summary>
     public bool HandsOver { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Name}: {Role}";
 }
 
 /// <summary>The replication role of a node.</summary>

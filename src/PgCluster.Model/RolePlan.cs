@@ -15,16 +15,19 @@ public sealed record RolePlan
     public required RoleRequest Request { get; init; }
 
     /// <summary>The changes in order.</summary>
-    public required IReadOnlyList<RoleChange> Changes { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<RoleChange> Changes { get; init => field = ValueList.Of(value); }
 
     /// <summary>Every member, with the reason for its role.</summary>
-    public required IReadOnlyList<RoleVerdict> Members { get; init => field = Indexable.Of(value); }
+    public required IReadOnlyList<RoleVerdict> Members { get; init => field = ValueList.Of(value); }
 
     /// <summary>False when more changes are needed than the request's MaxSteps allows.</summary>
     public bool IsComplete { get; init; } = true;
 
     /// <summary>Warnings about roles that cannot be filled, and about synchronous candidates that are offline or removed.</summary>
-    public IReadOnlyList<string> Warnings { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Warnings { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
+
+    /// <inheritdoc/>
+    public override string ToString() => $"role plan with primary {Primary}";
 }
 
 /// <summary>One step of a role plan. The next step begins only after this one has taken effect.</summary>
@@ -52,7 +55,10 @@ public sealed record RoleChange
     public bool Degrades { get; init; }
 
     /// <summary>The alternative nodes, best first. They are tried in this order when the node cannot take the role.</summary>
-    public IReadOnlyList<string> Otherwise { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Otherwise { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Node}: {From} -> {To}";
 }
 
 /// <summary>The kinds of step in a role plan.</summary>
@@ -91,4 +97,7 @@ public sealed record RoleVerdict
 
     /// <summary>The reason why the node gets this role and not a higher one.</summary>
     public required string Why { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Node}: {After}";
 }

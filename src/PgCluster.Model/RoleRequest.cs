@@ -14,6 +14,9 @@ public sealed record RoleRequest
 
     /// <summary>The maximum number of changes in one plan; at least 1.</summary>
     public int MaxSteps { get; init; } = 100;
+
+    /// <inheritdoc/>
+    public override string ToString() => $"Voters = {Voters}, StandBys = {StandBys}, {Mode}";
 }
 
 /// <summary>How to treat an offline synchronous candidate that no node can replace.</summary>

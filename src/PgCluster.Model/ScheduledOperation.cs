@@ -27,7 +27,7 @@ public sealed record ScheduledOperation
     public BlockerPolicy BlockerPolicy { get; init; }
 
     /// <summary>For a restart, the nodes; empty for all.</summary>
-    public IReadOnlyList<string> Nodes { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<string> Nodes { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <summary>For a restart, true to restart only the nodes that have a pending restart at that time.</summary>
     public bool PendingOnly { get; init; }
@@ -45,4 +45,7 @@ public sealed record ScheduledOperation
     public string Description => Kind == OperationKinds.Failover
         ? $"failover from {From} to {Target ?? "the best candidate"}"
         : $"{Kind} of {(Nodes.Count == 0 ? "all nodes" : string.Join(", ", Nodes))}{(PendingOnly ? ", if a restart is pending" : "")}";
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Kind} in {Cluster} at {At:u}";
 }

@@ -22,4 +22,7 @@ public sealed record SwitchoverLogEntry
 
     /// <summary>The payload as JSON; empty when there is none.</summary>
     public string Data { get; init; } = "";
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Id} {Type}";
 }

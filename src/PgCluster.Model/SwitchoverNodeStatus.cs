@@ -19,7 +19,11 @@ public sealed record SwitchoverNodeStatus
     public string? ConfigError { get; init; }
 
     /// <summary>The connections to both databases, grouped by application_name.</summary>
-    public IReadOnlyList<SwitchoverConnectionCount> Connections { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<SwitchoverConnectionCount> Connections { get; init => field = ValueList.Of(value); } =
+        ValueList.Empty<SwitchoverConnectionCount>();
+
+    /// <inheritdoc/>
+    public override string ToString() => Id;
 }
 
 /// <summary>Connections of one application_name to one of the two databases.</summary>
@@ -42,4 +46,7 @@ public sealed record SwitchoverConnectionCount
 
     /// <summary>The number of connections.</summary>
     public required int Count { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"{Name}: {Count}";
 }

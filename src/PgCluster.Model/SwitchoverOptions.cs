@@ -61,6 +61,9 @@ public sealed record SwitchoverOptions
     /// True to replicate from the target to the source after the cutover, so that a rollback is possible until the move is completed.
     /// </summary>
     public bool WayBack { get; init; } = true;
+
+    /// <inheritdoc/>
+    public override string ToString() => $"Engine = {Engine}, Stop = {Stop}, Verify = {Verify}";
 }
 
 /// <summary>A check of a database move that warns of a known loss or disruption, and that a user can accept.</summary>

@@ -52,10 +52,14 @@ public sealed record SwitchoverStatus
     public string TargetVersion { get; init; } = "";
 
     /// <summary>The participants and all other connected applications.</summary>
-    public IReadOnlyList<SwitchoverNodeStatus> Nodes { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<SwitchoverNodeStatus> Nodes { get; init => field = ValueList.Of(value); } =
+        ValueList.Empty<SwitchoverNodeStatus>();
 
     /// <summary>The options that were given to New-PgSwitchover. The URIs have no passwords.</summary>
     public required SwitchoverOptions Options { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"database move: {State}";
 }
 
 /// <summary>The state of a database move, as a participant derives it from the message log.</summary>

@@ -31,7 +31,10 @@ public sealed record SyncedNode
     public string Evidence { get; init; } = "";
 
     /// <summary>Every node, with the reasons why it is or is not suitable.</summary>
-    public IReadOnlyList<ReadVerdict> Considered { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<ReadVerdict> Considered { get; init => field = ValueList.Of(value); } = ValueList.Empty<ReadVerdict>();
+
+    /// <summary>CLUSTER/NAME, which the cmdlets accept as a name.</summary>
+    public override string ToString() => $"{Cluster}/{Name}";
 }
 
 /// <summary>The requirements for the node that serves a read. The node must meet all limits that are set.</summary>
@@ -57,7 +60,7 @@ public sealed record ReadRequest
 public sealed record ReadVerdict(string Node, bool Suitable, IReadOnlyList<string> Reasons)
 {
     /// <summary>The reasons why the node is unsuitable, or its lag when it is suitable.</summary>
-    public IReadOnlyList<string> Reasons { get; init => field = Indexable.Of(value); } = Indexable.Of(Reasons);
+    public IReadOnlyList<string> Reasons { get; init => field = ValueList.Of(value); } = ValueList.Of(Reasons);
 
     /// <inheritdoc/>
     public override string ToString() => $"{Node}: {string.Join("; ", Reasons)}";

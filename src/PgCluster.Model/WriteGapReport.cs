@@ -45,9 +45,12 @@ public sealed record WriteGapReport
     /// <summary>
     /// The errors grouped by message, in the order of their first occurrence. Messages beyond the first twenty are combined.
     /// </summary>
-    public IReadOnlyList<WriteError> Errors { get; init => field = Indexable.Of(value); } = [];
+    public IReadOnlyList<WriteError> Errors { get; init => field = ValueList.Of(value); } = ValueList.Empty<WriteError>();
 
     internal CommitSeries? Series { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() => $"write gap {WriteGapMs:0} ms, {ClientErrors} errors, {LostCommits} lost commits";
 }
 
 /// <summary>An error that clients received, with its frequency.</summary>

@@ -145,6 +145,30 @@ Describe 'The target of a cmdlet' {
         { Restart-PgClusterNode ([PgCluster.OperationReport]@{ Cluster = 'b' }) } | Should -Throw '*does not name a node*'
     }
 
+    It 'is found by name without a session: <_>' -ForEach @(
+        { Get-PgClusterNode -Cluster pester-shop }
+        { Get-PgClusterNode -Cluster pester-file }
+        { Get-PgClusterNode -Connection pester-shop }
+        { Get-PgClusterNode pester-shop/pg01 }
+        { 'pester-shop' | Get-PgClusterNode }
+        { 'pg01' | Get-PgClusterNode -Cluster pester-shop }
+        { Copy-Serialized (Get-PgClusterNode -ConfigFile $shop) | Get-PgClusterNode }
+    ) {
+        "$(& $_)" | Should -Be 'pester-shop/pg01'
+        (Get-PgClusterSession).Cluster | Should -Be 'a'
+    }
+
+    It 'is never the default cluster when -Cluster is unknown or null' {
+        foreach ($cmdlet in $cmdlets.Where{ $_.Parameters.ContainsKey('Connection') }) {
+            $cmdlet.ResolveParameter('Cluster') | Should -Not -BeNullOrEmpty
+            $arguments = Complete-Argument $cmdlet @{ Connection = $null }
+            $arguments.Remove('Connection')
+            if ($cmdlet.Verb -eq 'Export') { $arguments.Path = "$TestDrive/never" }
+            { & $cmdlet @arguments -Cluster unknown } | Should -Throw "*'unknown'*" -Because $cmdlet
+            { & $cmdlet @arguments -Cluster $null } | Should -Throw -ErrorId 'ParameterArgumentValidation*' -Because $cmdlet
+        }
+    }
+
     It 'is not guessed for an object whose cluster was removed by Select-Object' {
         (Get-PgClusterNode | Select-Object Name | Get-PgClusterNode).Cluster | Should -Be 'a'
         $null = Connect-PgCluster $fileB
@@ -224,6 +248,7 @@ Describe 'The target of a cmdlet' {
         }
 
         $samples.Count | Should -BeGreaterThan 60
+        $samples.Where{ $_.GetType().GetMethod('ToString').IsDefined([Runtime.CompilerServices.CompilerGeneratedAttribute], $false) }.ForEach{ $_.GetType().Name } | Should -BeNullOrEmpty -Because 'the text of an object is short'
         $samples.Where{ $_.Cluster -ne 'b' -or (Copy-Serialized $_).Cluster -ne 'b' }.ForEach{ $_.GetType().Name } | Should -BeNullOrEmpty
     }
 }
@@ -278,7 +303,7 @@ Describe 'Connecting' {
     It 'says what is missing in the first minute' {
         (Get-ErrorOf { Connect-PgCluster }).ErrorDetails.RecommendedAction | Should -Match 'New-PgPlayground'
         "$(Get-ErrorOf { Connect-PgCluster pester-shpo })" | Should -Match 'available: .*pester-shop'
-        "$(Get-ErrorOf { 'pg01' | Restart-PgClusterNode -ErrorAction Stop })" | Should -Match '-Name'
+        "$(Get-ErrorOf { 'pg01' | Restart-PgClusterNode -ErrorAction Stop })" | Should -Match 'no cluster is connected'
         "$(Get-ErrorOf { Get-PgDaemon x -ConfigFile $shop -ErrorAction Stop 3> $null })" | Should -Match 'no daemon responds'
         Set-Content "$TestDrive/bare.toml" "[cluster]`nname = 'bare'`n[etcd]`nendpoints = ['http://127.0.0.1:1']"
         $null = Connect-PgCluster "$TestDrive/bare.toml" -WarningVariable warnings 3> $null
@@ -308,6 +333,20 @@ Describe 'A round through forty clusters' {
         $all | Should -BeLessThan ($one * 20)
         Get-PgClusterSession | Should -Be $session
         Disconnect-PgCluster
+    }
+}
+
+Describe 'A cmdlet with the verb Test' {
+    It 'returns one Boolean with -Quiet, also for several clusters or none' {
+        @('pester-shop', 'pester-file' | Test-PgCluster -Quiet) | Should -Be @($false)
+        @(@() | Test-PgCluster -Quiet) | Should -Be @($false)
+    }
+
+    It 'does not pass what it could not test' {
+        foreach ($cmdlet in $cmdlets.Where{ $_.Verb -eq 'Test' -and $_.Parameters.ContainsKey('Cluster') }) {
+            @(& $cmdlet -Cluster unknown -Quiet -ErrorAction Ignore) | Should -Be @($false) -Because $cmdlet
+            (& $cmdlet -Cluster unknown -AsPester -ErrorAction Ignore).Data.Checks.Status | Should -Be Failed -Because $cmdlet
+        }
     }
 }
 

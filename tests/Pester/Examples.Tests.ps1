@@ -20,7 +20,7 @@ BeforeAll {
 
     # Roles are adjusted where the list of synchronous standbys is the leader's.
     $demo = New-PgPlayground demo
-    $env:PGPASSFILE = $demo.PasswordFile
+    $env:PGPASSFILE, $env:PGUSER = $demo.PasswordFile, 'postgres'
 
     # A cluster with a past, as the examples of the history expect it.
     $first = Connect-PgCluster $demo.ConfigFile
@@ -51,7 +51,7 @@ BeforeAll {
 }
 
 AfterAll {
-    $env:PGPASSFILE = $null
+    $env:PGPASSFILE = $env:PGUSER = $null
     if ($demo) { Remove-PgPlayground demo -Confirm:$false -ErrorAction Ignore }
 }
 
@@ -89,7 +89,7 @@ Describe 'The examples of <Command>' -Tag Cluster -ForEach $cases {
         }
         $failures = @($output | Where-Object { $_ -is [Management.Automation.ErrorRecord] })
         $failures | Should -BeNullOrEmpty
-        if ($command -notin 'Disconnect-PgCluster', 'Remove-PgPlayground', 'Remove-PgScheduledOperation', 'Stop-PgClusterJob', 'Stop-PgSwitchover' -and $code -notmatch '-WhatIf|-LeaseId|throw|Where-Object (State|Outcome|PointsTo|ElapsedSeconds)') {
+        if ($command -notin 'Disconnect-PgCluster', 'Remove-PgPlayground', 'Remove-PgScheduledOperation', 'Stop-PgClusterJob', 'Stop-PgSwitchover' -and $code -notmatch '-WhatIf|-LeaseId|IsRootBlocker|throw|Where-Object (State|Outcome|PointsTo|ElapsedSeconds)') {
             $output | Should -Not -BeNullOrEmpty
         }
     }

@@ -15,8 +15,8 @@ Describe "Debian's instances with their data on another disk" -Tag Cluster -Skip
     BeforeAll { $seen = Invoke-Scenario Adoption }
 
     It 'are refused without -Adopt, and with a database that they lack' {
-        $seen.WithoutAdopt | Should -BeLike 'HostUnused: on pg01, the PostgreSQL instance 15/main exists*-Adopt*'
-        $seen.OtherDatabase | Should -BeLike 'Database: pg01 has no database typo*'
+        $seen.WithoutAdopt | Should -BeLike 'on pg01, the PostgreSQL instance 15/main exists*(check HostUnused)*-Adopt*'
+        $seen.OtherDatabase | Should -BeLike 'pg01 has no database typo*(check Database)*'
     }
 
     It 'are adopted without a restart' {

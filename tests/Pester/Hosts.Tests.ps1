@@ -14,11 +14,11 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
     BeforeAll { $seen = Invoke-Scenario NewCluster }
 
     It 'refuses <Case> by name' -ForEach @(
-        @{ Case = 'Unreachable'; Text = 'HostReachable: *pg05*ssh*' }
-        @{ Case = 'NoSudo'; Text = 'HostRoot: *pg04 cannot become root*' }
-        @{ Case = 'Data'; Text = 'HostUnused: on pg03, /var/lib/postgresql/shop is not empty*' }
-        @{ Case = 'Version'; Text = 'HostPackages: the repositories of pg01 offer PostgreSQL 15, and the cluster needs 17*' }
-        @{ Case = 'Twice'; Text = 'HostsDistinct: *10.0.0.12*' }
+        @{ Case = 'Unreachable'; Text = '*pg05*(check HostReachable)*ssh*' }
+        @{ Case = 'NoSudo'; Text = '*pg04 cannot become root*(check HostRoot)*' }
+        @{ Case = 'Data'; Text = 'on pg03, /var/lib/postgresql/shop is not empty*(check HostUnused)*' }
+        @{ Case = 'Version'; Text = 'the repositories of pg01 offer PostgreSQL 15, and the cluster needs 17*(check HostPackages)*' }
+        @{ Case = 'Twice'; Text = '*10.0.0.12*(check HostsDistinct)*' }
     ) {
         $seen.Refusals.$Case | Should -BeLike $Text
     }
@@ -102,6 +102,6 @@ Describe 'New-PgCluster that is killed in each step' -Tag Cluster -Skip:(-not $p
     }
 
     It 'refuses other arguments for the same folder' {
-        $seen.OtherArguments | Should -BeLike 'SameCluster:*'
+        $seen.OtherArguments | Should -BeLike '*(check SameCluster)*'
     }
 }

@@ -25,7 +25,7 @@ Describe 'A cluster that is under management' -Tag Cluster {
         ($checks | Where-Object Name -EQ 'ReplicationAccess').Status | Should -Be 'Passed'
         $failure = Get-ErrorOf { Initialize-PgCluster -Confirm:$false }
         $failure.FullyQualifiedErrorId | Should -Be 'PreflightFailed,PgCluster.Commands.InitializePgClusterCommand'
-        "$failure" | Should -Match '^NotInitialized: .*already initialized by agent of pg0\d .*system identifier \d+'
+        "$failure" | Should -Match 'already initialized by agent of pg0\d .*system identifier \d+'
     }
 }
 

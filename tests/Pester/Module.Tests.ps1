@@ -20,11 +20,11 @@ BeforeDiscovery {
         'Get-PgBackup'          = 'ConfigFile', 'Connection', 'Range'
         'Get-PgCluster'         = 'ConfigFile', 'Connection', 'Name', 'ThrottleLimit'
         'Get-PgClusterAccess'   = 'ConfigFile', 'Connection'
-        'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last'
+        'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last', 'Kind', 'Since'
         'Get-PgClusterLog'      = 'ConfigFile', 'Connection', 'Duration', 'Name', 'Operation', 'Source'
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
         'Get-PgClusterSession'  = , 'Name'
-        'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting'
+        'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting', 'Node'
         'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'ReadOnly', 'User'
         'Get-PgLostWrite'       = 'ConfigFile', 'Connection', 'Node'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
@@ -56,7 +56,7 @@ BeforeDiscovery {
         'Remove-PgPlayground'   = 'Confirm', 'Name', 'WhatIf'
         'Remove-PgScheduledOperation' = 'ConfigFile', 'Confirm', 'Connection', 'Id', 'WhatIf'
         'Repair-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'KeepCopy', 'Method', 'Name', 'Reason', 'WhatIf'
-        'Reset-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf'
+        'Reset-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf', 'InputObject'
         'Reset-PgSwitchover'    = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
         'Restart-PgClusterNode' = 'At', 'ConfigFile', 'Confirm', 'Connection', 'Name', 'PendingRestart', 'Reason', 'WhatIf'
         'Restart-PgPooler'      = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'WhatIf'
@@ -68,7 +68,7 @@ BeforeDiscovery {
         'Set-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
         'Set-PgClusterNode'     = 'CloneFrom', 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'NoLoadBalance', 'NoSync', 'Reason',
             'ReplicateFrom', 'SyncPriority', 'Tag', 'Weight', 'WhatIf'
-        'Set-PgClusterSetting'  = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf'
+        'Set-PgClusterSetting'  = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf', 'Name', 'Value'
         'Show-PgCluster'        = 'ConfigFile', 'Connection', 'Interval', 'Once'
         'Start-PgSwitchover'    = 'ConfigFile', 'Confirm', 'Connection', 'Limit', 'Reason', 'Rollback', 'SourceUri', 'TargetUri', 'Wait', 'WhatIf'
         'Stop-PgClusterJob'     = 'ConfigFile', 'Confirm', 'Connection', 'Id', 'Name', 'WhatIf'
@@ -78,7 +78,7 @@ BeforeDiscovery {
         'Suspend-PgClusterNode' = 'ConfigFile', 'Confirm', 'Connection', 'Drain', 'DrainTimeout', 'For', 'Force', 'Name', 'Reason', 'WhatIf'
         'Suspend-PgPooler'      = 'ConfigFile', 'Confirm', 'Connection', 'ExpirySec', 'Name', 'PassThru', 'TimeoutSec', 'WhatIf'
         'Test-PgBackup'         = 'ConfigFile', 'Connection', 'Label', 'Node', 'PesterPath', 'ScriptBlock'
-        'Test-PgCluster'        = 'AsPester', 'ConfigFile', 'Connection', 'Detailed'
+        'Test-PgCluster'        = 'ConfigFile', 'Connection', 'Detailed', 'Check', 'ExcludeCheck'
         'Test-PgDaemonUpgrade'  = 'ConfigFile', 'Connection', 'Name'
         'Test-PgDurability'     = 'ConfigFile', 'Connection', 'Survive'
         'Test-PgNotification'   = 'ConfigFile', 'Connection', 'Detailed', 'Name', 'Node'
@@ -89,6 +89,11 @@ BeforeDiscovery {
         'Update-PgDaemon'       = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeoutSec', 'Name', 'Reason', 'WhatIf'
         'Wait-PgClusterNode'    = 'ConfigFile', 'Connection', 'For', 'Name', 'Timeout'
         'Wait-PgOperation'      = 'ConfigFile', 'Connection', 'Id'
+        'Get-PgActivity'        = 'ConfigFile', 'Connection', 'Name'
+        'Stop-PgActivity'       = 'Cancel', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Id', 'Reason', 'WhatIf'
+        'Invoke-PgQuery'        = 'ConfigFile', 'Confirm', 'Connection', 'Credential', 'Database', 'Node', 'Parameter', 'Query', 'WhatIf'
+        'Start-PgClusterNode'   = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'Reason', 'Timeout', 'WhatIf'
+        'Stop-PgClusterNode'    = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'WhatIf'
         'Watch-PgCluster'       = 'ConfigFile', 'Connection'
         'Watch-PgPrimary'       = 'ConfigFile', 'Connection'
     }
@@ -181,7 +186,8 @@ Describe '<Name>' -ForEach $cases {
 
     It 'has the parameters it is known by' {
         $actual = $cmdlet.Parameters.Keys | Where-Object { $_ -notin [Management.Automation.PSCmdlet]::CommonParameters } | Sort-Object
-        @($actual) | Should -Be @($pinned | Sort-Object)
+        $shared = @(if ($cmdlet.ImplementingType.IsSubclassOf([PgCluster.Cmdlets.ClusterCmdlet])) { 'Cluster' }; if ($cmdlet.Verb -eq 'Test') { 'AsPester', 'Quiet' })
+        @($actual) | Should -Be @($pinned + $shared | Sort-Object)
     }
 
     It 'shows no type of the private load context' {
@@ -212,7 +218,7 @@ Describe 'Cmdlets that change something' {
             $attribute = $cmdlet.ImplementingType.GetCustomAttributes([Management.Automation.CmdletAttribute], $false)[0]
             if ($attribute.ConfirmImpact -eq 'High') { $cmdlet.Name }
         }
-        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgClusterNode', 'Start-PgSwitchover', 'Unregister-PgCluster'
+        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgClusterNode', 'Start-PgSwitchover', 'Stop-PgActivity', 'Unregister-PgCluster'
     }
 }
 
@@ -297,7 +303,7 @@ Describe 'The views' {
     It 'names only types and properties that exist' {
         $assembly = [PgCluster.ClusterNode].Assembly
         foreach ($view in $formats.Configuration.ViewDefinitions.View) {
-            $type = $view.ViewSelectedBy.TypeName -as [type]
+            $type = $view.ViewSelectedBy.TypeName.Split('#')[0] -as [type]
             $type | Should -Not -BeNullOrEmpty -Because $view.ViewSelectedBy.TypeName
             $used = @($view.SelectNodes('.//PropertyName').InnerText) + @([regex]::Matches($view.InnerXml, '\$_\.(\w+)').ForEach({ $_.Groups[1].Value }))
             foreach ($property in $used | Where-Object { $_ }) {
@@ -343,6 +349,13 @@ Describe 'The views' {
         ($copy | Out-String) | Should -Be ($node | Out-String)
         $copy = [Management.Automation.PSSerializer]::Deserialize([Management.Automation.PSSerializer]::Serialize($report, 5))
         ($copy | Format-Table | Out-String) | Should -Be ($report | Format-Table | Out-String)
+    }
+
+    It 'returns every enumeration from a job as its name' {
+        foreach ($type in [PgCluster.ClusterNode].Assembly.GetExportedTypes().Where{ $_.IsEnum }) {
+            $text = [Management.Automation.PSSerializer]::Serialize([pscustomobject]@{ Value = $type.GetEnumValues()[0] }, 3)
+            [Management.Automation.PSSerializer]::Deserialize($text).Value | Should -BeOfType string -Because $type
+        }
     }
 
     It 'gives flat JSON' {

@@ -79,7 +79,7 @@ Describe 'A new cluster' -Tag Cluster {
         $report = Initialize-PgCluster -New pg02 -Reason 'a test' -Confirm:$false -WarningVariable warnings -WarningAction SilentlyContinue
         $report | Should -BeOfType PgCluster.OperationReport
         $report.Outcome | Should -Be 'Succeeded' -Because $report.Error
-        "$warnings" | Should -Match 'Passwords: postgres.password_file is not set'
+        "$warnings" | Should -Match 'postgres.password_file is not set.*check Passwords'
         $nodes = Get-PgClusterNode
         ($nodes | Where-Object Role -EQ 'Primary').Name | Should -Be 'pg02'
         @($nodes | Where-Object { $_.Role -eq 'Standby' -and $_.State -eq 'Running' -and $_.Upstream -eq 'pg02' }).Name | Should -Be 'pg01', 'pg03'

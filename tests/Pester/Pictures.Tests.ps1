@@ -209,7 +209,7 @@ Describe 'A report' -Tag Cluster {
         $null = Suspend-PgCluster 30m 'network maintenance'
         try { $page = $playground | Export-PgClusterReport "$shots/check.html" | Get-Content -Raw }
         finally { $null = Resume-PgCluster }
-        $page | Should -Match '(?s)Warning: NotSuspended.*Remedy.*checks passed.*MAINTENANCE MODE'
+        $page | Should -Match '(?s)Warning.*network maintenance.*Remedy.*checks passed.*MAINTENANCE MODE'
     }
 
     It 'shows a failover that was rolled back' {

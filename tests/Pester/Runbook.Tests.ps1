@@ -9,7 +9,7 @@ BeforeAll {
     $typed = [regex]::Matches($section, '(?s)```powershell(.*?)```').ForEach({ $_.Groups[1].Value }) -split '\r?\n' -ne '' -replace '\bdemo\b', $name
 
     # At a prompt each line has its own Out-Default.
-    $screen = Invoke-Fresh ($typed.ForEach({ ". { $_`n} | Out-Default" }) -join "`n")
+    $screen = Invoke-Fresh ("Import-Module '$((Get-Module Pester).ModuleBase)/Pester.psd1'`n" + ($typed.ForEach({ ". { $_`n} | Out-Default" }) -join "`n"))
     $playground = Get-PgPlayground $name
     $session = $playground | Connect-PgCluster
 
@@ -35,6 +35,7 @@ AfterAll {
 Describe 'The first session of the README' -Tag Cluster {
     It 'shows the nodes and moves the primary without an error or a lost commit' {
         $screen | Should -Match '(?m)^pg01 +Primary'
+        $screen | Should -Match 'Tests Passed: [1-9]\d+, .*Failed: 0'
         $screen | Should -Match "Failover of ${name}: Succeeded, pg01 -> pg02"
         $screen | Should -Match 'ClientErrors +: 0'
         $screen | Should -Match 'LostCommits +: 0'

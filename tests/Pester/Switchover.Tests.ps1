@@ -319,9 +319,9 @@ Describe 'Bad input to a switchover' -Tag Cluster {
     It 'is refused for a URI that cannot be read, and says which' {
         $failure = Get-RefusalOf $pair { New-PgSwitchover nonsense $new }
         Get-IdOf $failure | Should -Be 'InvalidArgument'
-        "$failure" | Should -Match '^SourceUri: .*postgresql://user@host:port/database'
+        "$failure" | Should -Match 'check SourceUri.*postgresql://user@host:port/database'
         $failure.TargetObject | Should -Be 'SourceUri'
-        "$(Get-RefusalOf $pair { New-PgSwitchover $old 'postgresql://me:secret@h/a/b' })" | Should -Match '^TargetUri: (?!.*secret)'
+        "$(Get-RefusalOf $pair { New-PgSwitchover $old 'postgresql://me:secret@h/a/b' })" | Should -Match '^(?!.*secret).*check TargetUri'
     }
 
     It 'is refused for the same database twice' {
@@ -367,7 +367,7 @@ Describe 'Bad input to a switchover' -Tag Cluster {
         $failure = Get-RefusalOf $pair { Start-PgSwitchover $old $new -Limit $quick -Wait -Confirm:$false }
         Get-IdOf $failure | Should -Be 'PreflightFailed'
         "$failure" | Should -Match 'public\.orders is missing on the target.*CopySchema'
-        "$failure" | Should -Match 'TargetEmpty: .*public\.parts.*TruncateTarget'
+        "$failure" | Should -Match 'public\.parts.*TargetEmpty.*TruncateTarget'
         Test-PgSwitchover $old $new -Limit $quick | Should -BeFalse
         Get-IdOf (Get-RefusalOf $pair { Start-PgSwitchover $old $new -Rollback -Limit $quick -Confirm:$false }) | Should -Be 'SwitchoverNotReady'
     }

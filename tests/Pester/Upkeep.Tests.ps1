@@ -246,7 +246,7 @@ Describe 'What the cluster knows of a node' -Tag Cluster {
     It 'warns when a node that commits wait for must not lead' {
         $steps = Set-PgClusterNode (Get-Standby) -NoFailover $true -WhatIf -WarningVariable warnings -WarningAction SilentlyContinue
         @($steps.Description)[0] | Should -Be 'no_failover: false -> true'
-        "$warnings" | Should -Match 'NotWaitedFor: synchronous_standby_names of'
+        "$warnings" | Should -Match 'synchronous_standby_names of.*NotWaitedFor'
     }
 
     It 'has a command for each' {

@@ -84,7 +84,7 @@ Describe 'A cluster that is checked' -Tag Cluster {
         $null = Suspend-PgCluster -Duration 00:01:00 -Reason 'a check of the check'
         try {
             Wait-Until { Test-PgCluster } 'no check to fail'
-            "$(Test-PgCluster -Verbose 4>&1)" | Should -Match 'Warning: NotSuspended: .*a check of the check -- run Resume-PgCluster'
+            "$(Test-PgCluster -Verbose 4>&1)" | Should -Match 'Warning: .*a check of the check \(check NotSuspended\) -- run Resume-PgCluster'
         }
         finally {
             $null = Resume-PgCluster

@@ -49,7 +49,7 @@ internal static class GrpcReason
         Reason.BlockedBySessions or Reason.NoPrimary or Reason.SplitBrain or Reason.NoEligibleCandidate or Reason.TargetNotEligible
             or Reason.PreflightFailed or Reason.ForceRequired or Reason.DataLossNotAllowed or Reason.OldPrimaryStillRunning
             or Reason.NeedsOperator or Reason.MissingProgram or Reason.PlaygroundFailed or Reason.SwitchoverNotReady or Reason.StaleDatabase
-            or Reason.SchemaChanged or Reason.DataRejected or Reason.HostUnreachable or Reason.HostSetupFailed
+            or Reason.SchemaChanged or Reason.DataRejected or Reason.QueryFailed or Reason.HostUnreachable or Reason.HostSetupFailed
             or Reason.VerificationFailed or Reason.NoSuitableNode or Reason.NotInitialized or Reason.ForeignServer or Reason.ForeignAgent
             or Reason.NodeNeeded or Reason.BackupFailed or Reason.RestoreFailed
             => StatusCode.FailedPrecondition,

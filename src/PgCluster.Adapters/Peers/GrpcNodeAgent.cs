@@ -156,6 +156,19 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         return [.. answer.Sessions.Select(s => PeerMessages.FromWire(name, s))];
     }
 
+    public Task StartServerAsync(CancellationToken cancellationToken) =>
+        agent.StartServerAsync(new(), cancellationToken: cancellationToken).ResponseAsync;
+
+    public Task StopServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
+        agent.StopServerAsync(new() { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
+
+    public async Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken) => EngineJson.Read(
+        (await agent.GetActivityAsync(new(), cancellationToken: cancellationToken)).SessionsJson, EngineJson.Default.ServerActivityArray)
+        ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
+
+    public async Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken) =>
+        (await agent.StopActivityAsync(new() { Ids = { ids }, Cancel = cancel }, cancellationToken: cancellationToken)).Signaled;
+
     public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) =>
         agent.CancelJobAsync(new CancelJobRequest { Id = id, Actor = actor }, cancellationToken: cancellationToken).ResponseAsync;
 

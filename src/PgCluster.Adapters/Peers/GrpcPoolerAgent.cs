@@ -24,6 +24,12 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
             false, () => PauseOursAsync(leaseId, holder, timeout, expiry, cancellationToken),
             p => p.PauseAsync(leaseId, holder, timeout, expiry, cancellationToken));
 
+    public async Task<IReadOnlyList<LinkedClient>> GetLinkedClientsAsync(CancellationToken cancellationToken)
+    {
+        var answer = await keeper.GetLinkedClientsAsync(new() { Pooler = pooler }, cancellationToken: cancellationToken);
+        return [.. answer.Clients.Select(client => new LinkedClient(client.Pid, client.LocalPort, client.Address, client.Port))];
+    }
+
     public Task PreparePauseAsync(CancellationToken cancellationToken) =>
         keeper.PreparePauseAsync(new PausePoolerRequest { Pooler = pooler }, cancellationToken: cancellationToken).ResponseAsync;
 

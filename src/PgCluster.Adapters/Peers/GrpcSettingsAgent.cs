@@ -20,6 +20,10 @@ internal sealed class GrpcSettingsAgent(string node, SettingsAgent.SettingsAgent
         agent.ConfirmSettingsAsync(new() { Revision = revision }, cancellationToken: cancellationToken),
         EngineJson.Default.NodeConfiguration);
 
+    public async Task<IReadOnlyList<string>> ResetAlteredAsync(
+        IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken) =>
+        [.. (await agent.ResetAlteredAsync(new() { Names = { names }, DryRun = dryRun }, cancellationToken: cancellationToken)).Names];
+
     private async Task<T> ParseAsync<T>(AsyncUnaryCall<SettingsResponse> call, JsonTypeInfo<T> type)
         where T : class
     {

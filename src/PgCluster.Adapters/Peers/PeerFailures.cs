@@ -64,6 +64,10 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
             ? new PgClusterException(reason, failure.Status.Detail, failure) { Remedy = GrpcReason.FindRemedy(failure) }
             : new PgClusterException(
                 failure.StatusCode == StatusCode.Unauthenticated ? Reason.AccessDenied : unreachable,
-                $"{who} at {address} did not respond to {method}: {failure.Describe()}", failure);
+                $"{who} at {address} {Complaint(failure, method)}", failure);
     }
+
+    private static string Complaint(RpcException failure, string method) => failure.StatusCode == StatusCode.Unimplemented
+        ? $"does not support {method} ({failure.Describe()}); upgrade PgCluster on that host"
+        : $"did not respond to {method}: {failure.Describe()}";
 }

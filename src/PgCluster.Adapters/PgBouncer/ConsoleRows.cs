@@ -37,6 +37,16 @@ internal static class ConsoleRows
             .Select(row => new BusyServer(servers.Number(row, "remote_pid"), sessionPools.Contains(PoolOf(servers, row))))
     ];
 
+    /// <summary>Both rows must refer to each other, because a server connection may change its client between the two queries.</summary>
+    public static List<LinkedClient> LinkedClients(QueryResult servers, QueryResult clients) =>
+    [
+        .. from s in Rows(servers)
+           join c in Rows(clients)
+               on (servers.Text(s, "ptr"), servers.Text(s, "link")) equals (clients.Text(c, "link"), clients.Text(c, "ptr"))
+           select new LinkedClient(
+               servers.Number(s, "remote_pid"), servers.Number(s, "local_port"), clients.Text(c, "addr") ?? "", clients.Number(c, "port")),
+    ];
+
     /// <summary>SHOW CLIENTS: maps each client's ptr, which is the link column of SHOW SERVERS, to its id for KILL_CLIENT.</summary>
     public static Dictionary<string, string> ClientIds(QueryResult clients) =>
         Rows(clients).Where(row => clients.Text(row, "ptr") is { Length: > 0 })

@@ -79,6 +79,12 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         return await QueryAndReadAsync("SHOW SERVERS", (result, _) => ConsoleRows.BusyServers(result, pools), cancellationToken);
     }
 
+    public async Task<IReadOnlyList<LinkedClient>> ShowLinkedClientsAsync(CancellationToken cancellationToken)
+    {
+        var servers = await QueryAndReadAsync("SHOW SERVERS", static (result, _) => result, cancellationToken);
+        return await QueryAndReadAsync("SHOW CLIENTS", (result, _) => ConsoleRows.LinkedClients(servers, result), cancellationToken);
+    }
+
     public async Task<IReadOnlyList<PoolerServer>> KillClientsAsync(
         IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => await UseAsync(
             "KILL_CLIENT",

@@ -16,6 +16,9 @@ internal sealed class PostgresAutoConf
     /// <summary>The settings that were set or removed since the text was parsed.</summary>
     internal IReadOnlyList<string> Changed => _changed;
 
+    internal IEnumerable<string> Names =>
+        _lines.Select(line => line[..NameLength(line)].Trim().ToLowerInvariant()).Where(name => name.Length > 0).Distinct();
+
     internal static PostgresAutoConf Parse(string text)
     {
         var lines = text.Split('\n').Select(line => line.TrimEnd('\r')).ToList();

@@ -285,9 +285,9 @@ internal sealed class PostmasterProcess(
         // An error goes to callers and into etcd, and a log has the statements of clients.
         var log = LogTail.Read(server.Options.LogFile, _logOffset);
         PostgresLog.DiedStarting(server.Logger, server.Options.NodeName, log);
-        return server.Unavailable(string.Create(
-            CultureInfo.InvariantCulture,
-            $"exited during startup (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\n"
-                + $"The server log is {server.Options.LogFile}"));
+        var why = StartFailure.Find(log);
+        return server.Unavailable(
+            $"exited during startup (postmaster {pid}){(why is null ? "" : $": {why}")}\nThe server log is {server.Options.LogFile}",
+            remedy: why is null ? null : FaultySetting.RemedyFor(why, server, managed.Desired));
     }
 }

@@ -115,10 +115,11 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal long ElapsedMs(long began) => (long)Time.GetElapsedTime(began).TotalMilliseconds;
 
-    internal PgClusterException Unavailable(string what, Exception? cause = null) =>
+    internal PgClusterException Unavailable(string what, Exception? cause = null, string? remedy = null) =>
         new(Reason.PostgresUnavailable, $"PostgreSQL on {Options.NodeName} {what}{(cause is null ? "" : $": {Describe(cause)}")}", cause)
         {
             Target = Options.NodeName,
+            Remedy = remedy,
         };
 
     internal static string Describe(Exception cause) =>

@@ -93,6 +93,21 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
         }
     }
 
+    /// <summary>See <see cref="IServerConfiguration.ResetAlteredAsync"/>.</summary>
+    internal async Task<IReadOnlyList<string>> ResetAlteredAsync(
+        IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        var conf = await ReadAsync(cancellationToken);
+        string[] found = [.. names.Where(conf.Remove)];
+        if (found.Length > 0 && !dryRun)
+        {
+            DurableFile.Write(PathIn(null), conf.ToString(), ServerInstance.PrivateFile, server.Owner);
+        }
+
+        return found;
+    }
+
     /// <summary>Removes the file from a restored backup, in which it has the settings of another server.</summary>
     internal static void RemoveFrom(string directory) => DurableFile.Delete(Path.Combine(directory, FileName));
 

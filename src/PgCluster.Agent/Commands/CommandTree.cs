@@ -50,6 +50,7 @@ internal static class CommandTree
             ElectionCommand.Create(),
             HistoryCommand.Create(),
             LogsCommand.Create(),
+            ActivityCommand.Create(),
             ReportCommand.Create(),
             FailoverCommand.Create(),
             RestartCommand.Create(),

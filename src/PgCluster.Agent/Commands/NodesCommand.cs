@@ -13,6 +13,7 @@ internal static class NodesCommand
             NodeCommand.CreateAdd(), NodeCommand.CreateRemove(), NodeSetCommand.Create(), NodeWaitCommand.Create(),
             NodeSuspensionCommand.Create(), NodeSuspensionCommand.CreateHandover(), NodeSuspensionCommand.CreateResume(),
             RestartCommand.Create(), RepairCommand.Create(), NodeCancelCommand.Create(),
+            NodeStartCommand.Create(), NodeStartCommand.CreateStop(),
         };
         return command.WithList("Lists the nodes with their role, state and replication lag.", async (parsed, cancellationToken) =>
         {

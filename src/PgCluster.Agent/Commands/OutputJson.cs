@@ -30,6 +30,7 @@ namespace PgCluster.Agent.Commands;
 [JsonSerializable(typeof(IReadOnlyList<RestorableRange>), TypeInfoPropertyName = "RestorableRanges")]
 [JsonSerializable(typeof(IReadOnlyList<string>), TypeInfoPropertyName = "Texts")]
 [JsonSerializable(typeof(IReadOnlyList<LostWrite>), TypeInfoPropertyName = "LostWrites")]
+[JsonSerializable(typeof(IReadOnlyList<ServerActivity>), TypeInfoPropertyName = "Activity")]
 [JsonSerializable(typeof(BackupTestResult))]
 [JsonSerializable(typeof(RestorePlan))]
 [JsonSerializable(typeof(RestoreOutput))]

@@ -30,6 +30,9 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
     internal static IReadOnlyList<string>? NamesOf(ServerCallContext context) =>
         context.GetHttpContext().Connection.ClientCertificate is { } certificate ? CertificateNames.Of(certificate) : null;
 
+    internal static bool MayOperate(ServerCallContext context) =>
+        context.UserState.TryGetValue(typeof(CallerRole), out var role) && role is >= CallerRole.Operator;
+
     private void Check(ServerCallContext context)
     {
         var method = context.Method.TrimStart('/');
@@ -42,8 +45,9 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
 
         // Elsewhere only this machine can call without a certificate.
         var names = NamesOf(context);
-        if (names is not null && CertificateRoles.Of(config, names) is var role && CertificateRoles.Needed(method) is var needed
-            && role < needed)
+        var (role, needed) = (names is null ? CallerRole.Member : CertificateRoles.Of(config, names), CertificateRoles.Needed(method));
+        context.UserState[typeof(CallerRole)] = role;
+        if (names is not null && role < needed)
         {
             throw new PgClusterException(
                 Reason.NotPermitted,

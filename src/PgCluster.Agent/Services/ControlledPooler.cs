@@ -59,6 +59,9 @@ internal sealed class ControlledPooler : IAsyncDisposable
     public Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken) =>
         _console.ShowBusyServersAsync(cancellationToken);
 
+    public Task<IReadOnlyList<LinkedClient>> GetLinkedClientsAsync(CancellationToken cancellationToken) =>
+        _console.ShowLinkedClientsAsync(cancellationToken);
+
     public Task PreparePauseAsync(CancellationToken cancellationToken) => _console.PreparePauseAsync(cancellationToken);
 
     /// <summary>

@@ -157,6 +157,28 @@ internal sealed class NodeAgentService(
         return new();
     }
 
+    public override async Task<StartServerResponse> StartServer(StartServerRequest request, ServerCallContext context)
+    {
+        await Controlling().StartServerAsync(context.CancellationToken);
+        return new();
+    }
+
+    public override async Task<StopServerResponse> StopServer(StopServerRequest request, ServerCallContext context)
+    {
+        await Controlling().StopServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
+        return new();
+    }
+
+    public override async Task<GetActivityResponse> GetActivity(GetActivityRequest request, ServerCallContext context)
+    {
+        var (sessions, showsQueries) = (await node.GetActivityAsync(context.CancellationToken), CallerAccess.MayOperate(context));
+        ServerActivity[] shown = [.. sessions.Select(session => showsQueries ? session : session with { Query = null })];
+        return new() { SessionsJson = JsonSerializer.Serialize(shown, EngineJson.Default.ServerActivityArray) };
+    }
+
+    public override async Task<StopActivityResponse> StopActivity(Protos.V1.StopActivityRequest request, ServerCallContext context) =>
+        new() { Signaled = await node.StopActivityAsync(request.Ids, request.Cancel, context.CancellationToken) };
+
     public override async Task<CancelJobResponse> CancelJob(CancelJobRequest request, ServerCallContext context)
     {
         await Controlling().CancelJobAsync(request.Id, request.Actor, context.CancellationToken);

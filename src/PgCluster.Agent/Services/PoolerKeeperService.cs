@@ -21,6 +21,15 @@ internal sealed class PoolerKeeperService(IReadOnlyList<ControlledPooler> pooler
         return new() { Servers = { servers.Select(s => new BusyServerConnection { Pid = s.Pid, SessionPooled = s.IsSessionPooled }) } };
     }
 
+    public override async Task<GetLinkedClientsResponse> GetLinkedClients(GetPoolerRequest request, ServerCallContext context) => new()
+    {
+        Clients =
+        {
+            (await Find(request.Pooler).GetLinkedClientsAsync(context.CancellationToken))
+                .Select(c => new LinkedClientConnection { Pid = c.Pid, LocalPort = c.LocalPort, Address = c.Address, Port = c.Port }),
+        },
+    };
+
     public override async Task<PausePoolerResponse> Pause(PausePoolerRequest request, ServerCallContext context)
     {
         var pooler = Find(request.Pooler);

@@ -21,5 +21,8 @@ internal sealed class SettingsAgentService(ISettingsAgent agent) : SettingsAgent
     public override async Task<SettingsResponse> ConfirmSettings(ConfirmSettingsRequest request, ServerCallContext context) =>
         Respond(await agent.ConfirmAsync(request.Revision, context.CancellationToken), EngineJson.Default.NodeConfiguration);
 
+    public override async Task<ResetAlteredResponse> ResetAltered(ResetAlteredRequest request, ServerCallContext context) =>
+        new() { Names = { await agent.ResetAlteredAsync(request.Names, request.DryRun, context.CancellationToken) } };
+
     private static SettingsResponse Respond<T>(T value, JsonTypeInfo<T> type) => new() { Json = JsonSerializer.Serialize(value, type) };
 }

@@ -7,6 +7,8 @@ namespace PgCluster.Client.Pictures;
 internal sealed record ClusterPicture(
     ClusterSummary? Summary, IReadOnlyList<ClusterNode> Nodes, IReadOnlyList<PoolerInfo> Poolers, ElectionOutlook? Election)
 {
+    public IReadOnlyList<PreflightCheck> Waits { get; init; } = [];
+
     /// <summary>Leaves out what cannot be had: the picture is wanted most while etcd is away. Not every manager holds elections.</summary>
     public static async Task<ClusterPicture> TakeAsync(ClusterConnection cluster, CancellationToken cancellationToken)
     {
@@ -15,7 +17,10 @@ internal sealed record ClusterPicture(
         var poolers = ClusterConnection.OrNullAsync(cluster.GetPoolersAsync(cancellationToken));
         var election = ClusterConnection.OrNullAsync(cluster.RehearseElectionAsync(cancellationToken));
         await Task.WhenAll(summary, nodes, poolers, election);
-        return new(summary.Result, nodes.Result, poolers.Result ?? [], election.Result);
+        return new(summary.Result, nodes.Result, poolers.Result ?? [], election.Result)
+        {
+            Waits = await cluster.Activity.CheckAsync(nodes.Result, poolers.Result ?? [], cancellationToken),
+        };
     }
 
     public List<Line> Draw(string name, Func<ClusterNode, string>? trend = null)
@@ -50,6 +55,11 @@ internal sealed record ClusterPicture(
         if (Summary?.LockHolder is { } holder)
         {
             lines.Add(Line.Of($"cluster lock held by {holder}", Tone.Warn));
+        }
+
+        foreach (var wait in Waits.Where(c => c is { Status: CheckStatus.Failed } or { Reason: Reason.BlockedBySessions }).Take(3))
+        {
+            lines.AddRange(Line.Of(wait.Evidence, Words.ToneOf(wait.Status)), Line.Of($"  {wait.Remedy}", Tone.Info));
         }
 
         lines.AddRange([new(), .. TopologyTree.Draw(Nodes, Poolers, Election?.Winner, trend)]);

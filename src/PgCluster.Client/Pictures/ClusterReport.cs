@@ -10,14 +10,15 @@ internal sealed class ClusterReport
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly List<(OperationReport Report, IReadOnlyList<ClusterNode>? After)> _operations = [];
     private readonly List<WriteGapReport> _writes = [];
-    private readonly List<PreflightCheck> _checks = [];
+    private readonly List<(string Title, PreflightCheck Check)> _checks = [];
     private readonly List<Article> _clusters = [];
 
     /// <summary>Adds what writers saw to the operation that ran under them.</summary>
     public void Add(WriteGapReport writes) => _writes.Add(writes);
 
     /// <summary>Adds a check that was made elsewhere.</summary>
-    public void Add(PreflightCheck check) => _checks.Add(check);
+    public void Add(PreflightCheck check, string? cluster = null) =>
+        _checks.Add((cluster is null ? "Checks" : $"Checks of {cluster}", check));
 
     /// <summary>Adds an operation. Several of one cluster become its history.</summary>
     /// <param name="report">The operation.</param>
@@ -75,11 +76,8 @@ internal sealed class ClusterReport
     {
         List<Article> articles =
             [.. _operations.GroupBy(o => o.Report.Cluster).Select(g => OfOperations([.. g])), .. _clusters.OrderByDescending(a => a.Worst)];
-        if (_checks.Count > 0)
-        {
-            articles.Add(OfChecks("Checks", _checks, default));
-        }
-
+        articles.AddRange(
+            _checks.GroupBy(c => c.Title, c => c.Check).Select(g => OfChecks(g.Key, [.. g], default)).OrderByDescending(a => a.Worst));
         return articles.Count == 0
             ? null
             : Page(articles is [var one] ? one.Title : "PgCluster report", articles.Select(a => a.Body), _time.GetUtcNow()).ToString();

@@ -52,8 +52,9 @@ internal readonly struct Html
     public static Html Checks(IReadOnlyList<PreflightCheck> checks)
     {
         var passed = checks.Where(c => c.Status == CheckStatus.Passed).ToList();
-        var findings = checks.Except(passed).OrderByDescending(c => c.Status)
-            .Select(c => Finding(Words.ToneOf(c.Status), $"{c.Status}: {c.Name}", c.Evidence, c.Remedy));
+        var findings = Words.WorstFirst(checks.Except(passed)).Select(c => c.CausedBy is null
+            ? Finding(Words.ToneOf(c.Status), $"{c.Status}", $"{c.Evidence} (check {c.Name})", c.Remedy)
+            : Of($"<p class='consequence'>As a consequence, {c.Evidence} (check {c.Name})</p>"));
         var rows = passed.Select(c => Of($"<tr><th>{c.Name}<td class='text'>{c.Evidence}"));
         var details = Of($"<details><summary>{passed.Count} of {checks.Count} checks passed</summary><table>{rows}</table></details>");
         return Of($"{findings}{If(passed.Count > 0, $"{details}")}");

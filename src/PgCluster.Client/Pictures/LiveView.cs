@@ -161,10 +161,11 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
 
     private static IEnumerable<Line> Checks(IEnumerable<PreflightCheck> checks)
     {
-        foreach (var check in checks.OrderByDescending(c => c.Status))
+        foreach (var check in Words.WorstFirst(checks))
         {
-            yield return Line.Of($"{check.Status,-7}", Words.ToneOf(check.Status)).Note(check.Name, Tone.Strong).Note(check.Evidence);
-            foreach (Match part in LineOfRemedy().Matches(check.Remedy))
+            yield return Line.Of($"{check.Status,-7}", Words.ToneOf(check.Status)).Note(check.CausedBy is null ? null : "└")
+                .Note(check.Evidence).Note(check.Name, Tone.Faint);
+            foreach (Match part in LineOfRemedy().Matches(check.CausedBy is null ? check.Remedy : ""))
             {
                 yield return Line.Of(new string(' ', 9) + part.Value, Tone.Info);
             }

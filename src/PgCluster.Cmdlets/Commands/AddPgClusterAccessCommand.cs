@@ -20,5 +20,5 @@ public sealed class AddPgClusterAccessCommand : SettingsCmdlet
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        ChangeAsync(Cluster, new() { AddRules = Rule, Position = Position }, pipeline, cancellationToken);
+        ChangeAsync(Client, new() { AddRules = Rule, Position = Position }, pipeline, cancellationToken);
 }

@@ -128,14 +128,14 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
         };
         var operation = Install
             ? await PlanInstallationAsync(request, cancellationToken)
-            : await Cluster.PrepareAsync(request, cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"Add {Name} to cluster '{Cluster.Name}'") { IsResumable = Install }
+            : await Client.PrepareAsync(request, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Add {Name} to cluster '{Client.Name}'") { IsResumable = Install }
             .RunAsync(cancellationToken);
     }
 
     private async Task<IOperation> PlanInstallationAsync(AddNodeRequest request, CancellationToken cancellationToken)
     {
-        var installation = new NodeInstallation(Cluster, request, HostPackages.Choose(_package), TimeProvider.System);
+        var installation = new NodeInstallation(Client, request, HostPackages.Choose(_package), TimeProvider.System);
         await installation.PlanAsync(cancellationToken);
         return installation;
     }

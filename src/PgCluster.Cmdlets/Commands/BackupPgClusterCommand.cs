@@ -19,7 +19,7 @@ public sealed class BackupPgClusterCommand : ClusterCmdlet
         if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Backup-PgCluster")).Yes)
         {
             await pipeline.WriteAsync(
-                await Cluster.Backups.BackUpAsync(Type, new TextProgress(pipeline, $"Backup of {Session.Cluster}"), cancellationToken));
+                await Client.Backups.BackUpAsync(Type, new TextProgress(pipeline, $"Backup of {Session.Cluster}"), cancellationToken));
         }
     }
 }

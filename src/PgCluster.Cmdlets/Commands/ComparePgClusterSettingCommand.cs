@@ -19,7 +19,7 @@ public sealed class ComparePgClusterSettingCommand : ClusterCmdlet
     {
         var text = Path is null ? null
             : SettingsPresentation.ReadFile(await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path)));
-        foreach (var difference in await Cluster.Settings.CompareAsync(text, cancellationToken))
+        foreach (var difference in await Client.Settings.CompareAsync(text, cancellationToken))
         {
             await pipeline.WriteAsync(difference);
         }

@@ -17,7 +17,7 @@ public sealed class CompletePgClusterRestoreCommand : ClusterCmdlet
             return;
         }
 
-        var (removed, skipped) = await Cluster.Backups.CompleteRestoreAsync(cancellationToken);
+        var (removed, skipped) = await Client.Backups.CompleteRestoreAsync(cancellationToken);
         foreach (var node in skipped)
         {
             pipeline.Warning($"Node '{node}' was skipped, because its agent does not respond.");

@@ -20,7 +20,7 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     /// </summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
-    [Alias("FullName")]
+    [Alias("FullName", "Cluster")]
     [ArgumentCompleter(typeof(KnownClusterCompleter))]
     public string? ConfigFile { get; set; }
 

@@ -5,6 +5,9 @@ namespace PgCluster.Commands;
 /// <summary>Finds daemons by name.</summary>
 public abstract class DaemonCmdlet : ClusterCmdlet
 {
+    /// <summary>One error for each host that did not respond to the last <see cref="FindAsync"/>.</summary>
+    private protected IReadOnlyList<PgClusterException> Unlisted { get; private set; } = [];
+
     /// <summary>
     /// The daemons that <paramref name="names"/> match. Writes an error for each missing name, and a warning for each host that does not
     /// respond. With <paramref name="running"/>, only running daemons match, and at least one must.
@@ -12,8 +15,8 @@ public abstract class DaemonCmdlet : ClusterCmdlet
     private protected async Task<List<ClusterDaemon>> FindAsync(
         string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken, bool running = false)
     {
-        var (all, silent) = await Cluster.Daemons.ListAsync(cancellationToken);
-        foreach (var error in silent)
+        (var all, Unlisted) = await Client.Daemons.ListAsync(cancellationToken);
+        foreach (var error in Unlisted)
         {
             pipeline.Warning($"Could not list the daemons of one host: {error.Message}");
         }

@@ -13,6 +13,7 @@ public sealed class DisconnectPgClusterCommand : AsyncPgCmdlet
     /// <summary>The session to close, or the name of a connected cluster. If omitted, the default session is closed.</summary>
     [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNull]
+    [Alias("Cluster")]
     [SessionFromName]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public PgClusterSession? Connection { get; set; }

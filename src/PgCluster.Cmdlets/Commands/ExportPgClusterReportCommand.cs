@@ -51,15 +51,14 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        foreach (var item in InputObject?.Select(object? (one) => one.BaseObject) ?? [null])
+        foreach (var item in await pipeline.AskAsync(_ => InputObject?.Select(ItemOf).ToArray() ?? [null]))
         {
             switch (item)
             {
                 case null:
-                case PgClusterSession or ClusterSummary or PlaygroundInfo when MyInvocation.ExpectingInput:
                     await (Month is { } month
-                        ? _report.AddMonthAsync(Cluster, month, cancellationToken)
-                        : _report.AddCheckAsync(Cluster, cancellationToken));
+                        ? _report.AddMonthAsync(Client, month, cancellationToken)
+                        : _report.AddCheckAsync(Client, cancellationToken));
                     break;
                 case not null when Month is not null:
                     throw new PgClusterException(
@@ -71,7 +70,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
                     _report.Add(writes);
                     break;
                 case PreflightCheck check:
-                    _report.Add(check);
+                    _report.Add(check, ObjectOrigins.Of(check)?.Name);
                     break;
                 case not null when _skipped.Add(item.GetType()):
                     // No error: it would cost the report of an operation that cannot be repeated.
@@ -100,6 +99,10 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
             await pipeline.AskAsync(cmdlet => cmdlet.InvokeProvider.Item.Get([_path], force: true, literalPath: true)[0]));
     }
 
+    /// <summary>Null represents the cluster of the current record.</summary>
+    private object? ItemOf(PSObject input) =>
+        MyInvocation.ExpectingInput && ObjectNames.IsCluster(input) ? null : ObjectOrigins.Unwrap(DeserializedAttribute.Restore(input));
+
     private void Write(Action write)
     {
         try
@@ -116,7 +119,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
     {
         try
         {
-            return Cluster;
+            return Client;
         }
         catch (Exception e) when (e is PgClusterException { Reason: Reason.InvalidArgument }
             || (e is PgCmdletException or PgClusterException && ConfigFile is null))

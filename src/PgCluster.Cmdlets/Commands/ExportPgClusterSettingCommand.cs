@@ -31,7 +31,7 @@ public sealed class ExportPgClusterSettingCommand : ClusterCmdlet
             throw ErrorTable.Own(ErrorTable.FileExists, $"{path} already exists; use -Force to overwrite it", path);
         }
 
-        var text = await Cluster.Settings.ExportAsync(Revision, cancellationToken);
+        var text = await Client.Settings.ExportAsync(Revision, cancellationToken);
         if (!(await pipeline.ShouldProcessAsync($"Write the settings to {path}.", $"Write the settings to {path}?", "Export settings")).Yes)
         {
             return;

@@ -11,7 +11,7 @@ public abstract class FailoverCmdlet : ClusterCmdlet
     /// ones. Ties are decided by the highest weight, then by a failure domain other than the old primary's, then by the least lag. In a
     /// forced failover, the most advanced WAL position ranks first.
     /// </summary>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [NameFromObject("node")]

@@ -15,7 +15,7 @@ public sealed class GetPgBackupCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var (backups, ranges, gaps) = await Cluster.Backups.ListAsync(cancellationToken);
+        var (backups, ranges, gaps) = await Client.Backups.ListAsync(cancellationToken);
         foreach (var gap in gaps)
         {
             pipeline.Warning(gap);

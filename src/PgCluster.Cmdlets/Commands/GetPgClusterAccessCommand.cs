@@ -11,7 +11,7 @@ public sealed class GetPgClusterAccessCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        foreach (var rule in await Cluster.Settings.GetAccessAsync(cancellationToken))
+        foreach (var rule in await Client.Settings.GetAccessAsync(cancellationToken))
         {
             await pipeline.WriteAsync(rule);
         }

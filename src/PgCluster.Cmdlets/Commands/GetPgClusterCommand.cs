@@ -37,11 +37,12 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     {
         base.PrepareBegin();
         _sessions = RunspaceSessions.Current;
-        if (Name is not null && (Connection is not null || ConfigFile is not null || MyInvocation.ExpectingInput))
+        if (Name is not null && (Connection is not null || (ConfigFile ?? Cluster) is not null || MyInvocation.ExpectingInput))
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,
-                "-Name cannot be combined with -Connection, -ConfigFile or pipeline input") { Remedy = "specify only one of them" };
+                "-Name cannot be combined with -Cluster, -Connection, -ConfigFile or pipeline input")
+            { Remedy = "specify only one of them" };
         }
     }
 
@@ -101,6 +102,11 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
 
         await asking;
         var found = answers.OfType<ClusterSummary>();
+        ViewHeading.Set(found, found.GroupBy(c => c.DataLossBound).ToList() switch
+        {
+            [var same] => same.Key,
+            var bounds => string.Concat(bounds.Select(same => $"\n{string.Join(", ", same)}: {same.Key}")),
+        });
         foreach (var cluster in Name is null
             ? found
             : found.OrderByDescending(Trouble).ThenBy(c => c.Name, StringComparer.OrdinalIgnoreCase))

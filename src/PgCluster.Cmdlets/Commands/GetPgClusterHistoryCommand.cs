@@ -29,19 +29,42 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
     [Alias("Oldest")]
     public int? Last { get; set; }
 
+    /// <summary>Returns only the operations that began at or after this time, or within this duration, such as <c>12h</c>.</summary>
+    [Parameter(ParameterSetName = RangeSet)]
+    [ValidateNotNull]
+    [PastTime]
+    public DateTimeOffset? Since { get; set; }
+
+    /// <summary>
+    /// Returns only these kinds of operation. <c>failover</c> is a failover by an operator, <c>takeover</c> an automatic failover, and
+    /// <c>switchover</c> a database move.
+    /// </summary>
+    [Parameter(ParameterSetName = RangeSet)]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    [ArgumentCompleter(typeof(OperationKindCompleter))]
+    public string[]? Kind { get; set; }
+
     /// <inheritdoc/>
     private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var history = await Cluster.GetHistoryAsync(cancellationToken);
-        var (found, missing) = NamePattern.Select(history, Id, r => r.Id);
+        var history = await Client.GetHistoryAsync(cancellationToken);
+        var (ofKind, absent) = NamePattern.Select(history, Kind, r => r.Kind);
+        foreach (var kind in absent.Except(OperationKindCompleter.All, StringComparer.OrdinalIgnoreCase))
+        {
+            pipeline.Warning(
+                $"The history has no entry of kind '{kind}'. It has: {string.Join(", ", history.Select(r => r.Kind).Distinct())}.");
+        }
+
+        var (found, missing) = NamePattern.Select(ofKind.FindAll(r => !(r.StartedAt < Since)), Id, r => r.Id);
         for (var i = 0; i < found.Count; i++)
         {
             if ((First is null && Last is null) || i < First || i >= found.Count - Last)
             {
-                await pipeline.WriteAsync(found[i]);
+                await pipeline.WriteAsync(Id is [] ? AsRow(found[i]) : found[i]);
             }
         }
 
@@ -51,5 +74,12 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
                 ErrorTable.Own(
                     ErrorTable.OperationNotFound, $"the history of cluster '{Session.Cluster}' has no operation '{id}'", id).Record);
         }
+    }
+
+    private static PSObject AsRow(OperationReport report)
+    {
+        var row = PSObject.AsPSObject(report);
+        row.TypeNames.Insert(0, $"{typeof(OperationReport)}#History");
+        return row;
     }
 }

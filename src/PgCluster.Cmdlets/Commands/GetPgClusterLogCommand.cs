@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class GetPgClusterLogCommand : ClusterCmdlet
 {
     /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     [NameFromObject("node")]
@@ -19,6 +19,7 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
     /// <summary>An operation report. The cmdlet returns the log entries from the time of that operation.</summary>
     [Parameter(ValueFromPipeline = true)]
     [ValidateNotNull]
+    [Deserialized]
     public OperationReport? Operation { get; set; }
 
     /// <summary>
@@ -46,8 +47,9 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
             throw new PgClusterException(Reason.InvalidArgument, $"-Duration is {span}; expected 0 to 365 days, such as 30s or 2h");
         }
 
-        var diagnostics = await Cluster.GetDiagnosticsAsync(cancellationToken);
-        var nodes = NamePattern.Require(diagnostics.Nodes, NamesBelow(Name), name => name, "node", Reason.NodeNotFound);
+        var diagnostics = await Client.GetDiagnosticsAsync(cancellationToken);
+        var names = Input.IsPiped(nameof(Operation)) && Input.IsPiped(nameof(Name)) ? null : NamesBelow(Name);
+        var nodes = NamePattern.Require(diagnostics.Nodes, names, name => name, "node", Reason.NodeNotFound);
         var since = (Operation?.StartedAt ?? TimeProvider.System.GetUtcNow()) - span;
         var until = (Operation?.StartedAt.AddSeconds(Operation.DurationSeconds) + span) ?? DateTimeOffset.MaxValue;
         var log = await diagnostics.GetLogAsync(nodes, Source, since, until, cancellationToken);

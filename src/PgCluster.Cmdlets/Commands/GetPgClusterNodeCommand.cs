@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class GetPgClusterNodeCommand : ClusterCmdlet
 {
     /// <summary>The nodes, as names or objects. The default is all nodes. A name without wildcards must match a node.</summary>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -21,8 +21,9 @@ public sealed class GetPgClusterNodeCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Querying the agents of cluster '{Session.Cluster}'.");
-        var (nodes, suspension) = await Cluster.GetNodesAndSuspensionAsync(cancellationToken);
+        var (nodes, suspension) = await Client.GetNodesAndSuspensionAsync(cancellationToken);
         var (found, missing) = NamePattern.Select(nodes, NamesBelow(Name), n => n.Name);
+        ViewHeading.Set(found, string.Concat(found.Where(n => n.State != NodeState.Running).Select(n => $"\n{n.Name}: {n.Evidence}")));
         foreach (var node in found)
         {
             await pipeline.WriteAsync(suspension is null ? node : Noted(node, "Failover", suspension.ToString()));

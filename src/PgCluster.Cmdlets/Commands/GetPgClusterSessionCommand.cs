@@ -13,6 +13,7 @@ public sealed class GetPgClusterSessionCommand : AsyncPgCmdlet
     /// <summary>The names of the clusters. The default is all connected clusters. A name without wildcards must match a session.</summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
+    [Alias("Cluster")]
     [SupportsWildcards]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public string[]? Name { get; set; }

@@ -13,12 +13,23 @@ public sealed class GetPgClusterSettingCommand : ClusterCmdlet
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
+    [Alias("Name")]
+    [ArgumentCompleter(typeof(SettingCompleter))]
     public string[]? Setting { get; set; }
+
+    /// <summary>The nodes whose values to return. The default is all nodes.</summary>
+    [Parameter(ValueFromPipeline = true)]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    [NameFromObject("node")]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[]? Node { get; set; }
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var (settings, warnings) = await Cluster.Settings.ListAsync(cancellationToken);
+        var nodes = await NodesNamedAsync(Node, cancellationToken);
+        var (settings, warnings) = await Client.Settings.ListAsync(cancellationToken);
         foreach (var warning in warnings)
         {
             pipeline.Warning(warning);
@@ -27,7 +38,10 @@ public sealed class GetPgClusterSettingCommand : ClusterCmdlet
         var (found, missing) = NamePattern.Select(settings, Setting, setting => setting.Name);
         foreach (var setting in Setting is null ? SettingsPresentation.Configured(found) : found)
         {
-            await pipeline.WriteAsync(setting);
+            if (setting.Nodes.Intersect(nodes).ToArray() is [_, ..] selected)
+            {
+                await pipeline.WriteAsync(setting with { Nodes = selected });
+            }
         }
 
         foreach (var name in missing)

@@ -40,7 +40,7 @@ public sealed class GetPgConnectionStringCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Reading the settings of the poolers of cluster '{Session.Cluster}'.");
-        var (text, warnings) = await Cluster.GetConnectionStringAsync(Driver, Database, User, CaFile, ReadOnly, cancellationToken);
+        var (text, warnings) = await Client.GetConnectionStringAsync(Driver, Database, User, CaFile, ReadOnly, cancellationToken);
         foreach (var warning in warnings)
         {
             pipeline.Warning(warning);

@@ -12,7 +12,7 @@ public sealed class GetPgDaemonCommand : DaemonCmdlet
     /// The names of the daemons: <c>supervise-NODE</c>, <c>proxy-POOLER</c> or <c>observe-NAME</c>. The default is all daemons. A name
     /// without wildcards must match a daemon.
     /// </summary>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]

@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class GetPgLostWriteCommand : ClusterCmdlet
 {
     /// <summary>The node that discarded the commits. The default is the former primary of the last automatic or forced failover.</summary>
-    [Parameter(Position = 0)]
+    [Parameter(Position = 0, ValueFromPipeline = true)]
     [ValidateNotNullOrEmpty]
     [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
@@ -19,7 +19,7 @@ public sealed class GetPgLostWriteCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var progress = new TextProgress(pipeline, $"Lost writes of {Session.Cluster}");
-        foreach (var write in await Cluster.Backups.FindLostWritesAsync(Node, progress, cancellationToken))
+        foreach (var write in await Client.Backups.FindLostWritesAsync(Node, progress, cancellationToken))
         {
             await pipeline.WriteAsync(write);
         }

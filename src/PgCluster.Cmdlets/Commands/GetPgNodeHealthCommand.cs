@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class GetPgNodeHealthCommand : ClusterCmdlet
 {
     /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -21,7 +21,7 @@ public sealed class GetPgNodeHealthCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Probing the nodes of cluster '{Session.Cluster}' and waiting for its health observers.");
-        var (found, missing) = NamePattern.Select(await Cluster.GetNodeHealthAsync(cancellationToken), NamesBelow(Name), n => n.Name);
+        var (found, missing) = NamePattern.Select(await Client.GetNodeHealthAsync(cancellationToken), NamesBelow(Name), n => n.Name);
         foreach (var node in found)
         {
             await pipeline.WriteAsync(node);

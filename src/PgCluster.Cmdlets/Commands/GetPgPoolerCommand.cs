@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class GetPgPoolerCommand : PoolerCmdlet
 {
     /// <summary>The names of the poolers. The default is all poolers. A name without wildcards must match a pooler.</summary>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]

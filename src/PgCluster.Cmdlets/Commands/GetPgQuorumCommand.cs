@@ -15,6 +15,6 @@ public sealed class GetPgQuorumCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Waiting for the health observers of cluster '{Session.Cluster}'.");
-        await pipeline.WriteAsync(await Cluster.GetQuorumAsync(cancellationToken));
+        await pipeline.WriteAsync(await Client.GetQuorumAsync(cancellationToken));
     }
 }

@@ -12,7 +12,7 @@ public sealed class GetPgScheduledOperationCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Reading the scheduled operations of cluster '{Session.Cluster}'.");
-        foreach (var operation in await Cluster.Schedule.ListAsync(cancellationToken))
+        foreach (var operation in await Client.Schedule.ListAsync(cancellationToken))
         {
             await pipeline.WriteAsync(operation);
         }

@@ -34,7 +34,7 @@ public sealed class GetPgSyncedNodeCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Probing the nodes of cluster '{Session.Cluster}'.");
-        var node = await Cluster.FindReadNodeAsync(
+        var node = await Client.FindReadNodeAsync(
             new ReadRequest
             {
                 MaxLagBytes = MaxLagBytes,

@@ -22,6 +22,6 @@ public sealed class ImportPgClusterSettingCommand : SettingsCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var text = SettingsPresentation.ReadFile(await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path)));
-        await ChangeAsync(Cluster, new() { FileText = text, NoRestart = NoRestart }, pipeline, cancellationToken);
+        await ChangeAsync(Client, new() { FileText = text, NoRestart = NoRestart }, pipeline, cancellationToken);
     }
 }

@@ -72,7 +72,7 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
             Why = Reason,
             Actor = Caller.Name,
         };
-        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var operation = await Client.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         if (Check)
         {

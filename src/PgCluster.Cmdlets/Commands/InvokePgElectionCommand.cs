@@ -16,7 +16,7 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var outlook = await Cluster.RehearseElectionAsync(cancellationToken);
+        var outlook = await Client.RehearseElectionAsync(cancellationToken);
         var change = outlook.Winner is null
             ? $"Hold an election in cluster '{outlook.Cluster}', which no node can win: {outlook.Evidence}"
             : $"Elect {outlook.Winner} as the leader of cluster '{outlook.Cluster}': {outlook.Evidence}";
@@ -50,7 +50,7 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
         }
 
         var request = new FailoverRequest { Target = outlook.Winner, Force = true, Why = Reason, Actor = Caller.Name };
-        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var operation = await Client.PrepareAsync(request, cancellationToken);
         await new OperationPrompt(pipeline, operation, $"Election in {outlook.Cluster}")
         {
             Summary = report => report.Error is null

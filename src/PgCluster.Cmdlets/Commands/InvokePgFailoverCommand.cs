@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -9,6 +10,8 @@ namespace PgCluster.Commands;
 [OutputType(typeof(OperationReport), typeof(PlanStep), typeof(ScheduledOperation))]
 public sealed class InvokePgFailoverCommand : FailoverCmdlet
 {
+    private readonly ClusterBatches<string?> _targets = new();
+
     /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
     [ValidateNotNull]
@@ -22,16 +25,36 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
     public DateTimeOffset? At { get; set; }
 
     /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        _targets.Add(Session, Target);
+        return Input.IsEvent || Target is null ? EndAsync(pipeline, cancellationToken) : Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => _targets.RunAsync(
+        pipeline,
+        async (cluster, targets) => await FailOverAsync(
+            cluster, Request(Reason) with { Target = await BestOfAsync(cluster, targets, cancellationToken) }, pipeline,
+            cancellationToken));
+
+    /// <summary>If none is eligible, returns the first, whose plan gives the reason.</summary>
+    private async Task<string?> BestOfAsync(ClusterConnection cluster, List<string?> targets, CancellationToken cancellationToken) =>
+        targets is [var only] ? only
+        : (await cluster.PrepareAsync(Request(Reason) with { Target = null }, cancellationToken)).Plan.Candidates
+            .Where(c => c.Eligible && targets.Contains(c.Node, StringComparer.OrdinalIgnoreCase)).MinBy(c => c.Rank)?.Node ?? targets[0];
+
+    private async Task FailOverAsync(
+        ClusterConnection cluster, FailoverRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         if (At is { } at)
         {
             await SchedulePrompt.RunAsync(
-                pipeline, Cluster, await Cluster.Schedule.PlanAsync(Request(Reason), at, cancellationToken), cancellationToken);
+                pipeline, cluster, await cluster.Schedule.PlanAsync(request, at, cancellationToken), cancellationToken);
             return;
         }
 
-        var operation = await Cluster.PrepareAsync(Request(Reason), cancellationToken);
+        var operation = await cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{From(plan)} to {plan.To}")
         {

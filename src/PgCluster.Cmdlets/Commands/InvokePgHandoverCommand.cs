@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class InvokePgHandoverCommand : ClusterCmdlet
 {
     /// <summary>The name of the node.</summary>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [NameFromObject("node")]
@@ -36,7 +36,7 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
     {
         var request =
             new NodeSuspensionRequest { Node = Name, HandsOver = true, Limit = Timeout, Force = Force, Why = Reason, Actor = Caller.Name };
-        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var operation = await Client.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         if (plan.HasNothingToDo)
         {

@@ -23,8 +23,11 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
 
     /// <summary>The nodes, as names or objects, or <c>*</c> for all nodes. At least one node must match.</summary>
     [Parameter(
-        ParameterSetName = NameFirst, Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
-    [Parameter(ParameterSetName = WorkFirst, Mandatory = true, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
+        ParameterSetName = NameFirst, Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true,
+        HelpMessage = NameHelp)]
+    [Parameter(
+        ParameterSetName = WorkFirst, Mandatory = true, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true,
+        HelpMessage = NameHelp)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -79,6 +82,9 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     /// </summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
+
+    /// <inheritdoc/>
+    private protected override bool AcceptsWholeCluster => true;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

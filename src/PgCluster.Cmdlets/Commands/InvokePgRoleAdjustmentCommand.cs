@@ -25,7 +25,7 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new RoleAdjustmentRequest { MaxSteps = MaxSteps ?? 0, PlanOnly = true, Why = Reason, Actor = Caller.Name };
-        var cluster = Cluster;
+        var cluster = Client;
         RolePlan plan;
         try
         {
@@ -40,13 +40,13 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
 
         if (plan.Changes.Count == 0)
         {
-            pipeline.Verbose($"The replication roles of cluster '{Cluster.Name}' need no change.");
+            pipeline.Verbose($"The replication roles of cluster '{Client.Name}' need no change.");
             await pipeline.WriteAsync(plan);
             return;
         }
 
         var change =
-            $"Adjust the replication roles of cluster '{Cluster.Name}': "
+            $"Adjust the replication roles of cluster '{Client.Name}': "
             + string.Join(", ", plan.Changes.Select(c => $"{c.Node} {c.From} -> {c.To}"));
         var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgRoleAdjustment");
         if (whatIf)
@@ -56,7 +56,7 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
 
         if (yes)
         {
-            await pipeline.WriteAsync(await Cluster.AdjustRolesAsync(request with { PlanOnly = false }, cancellationToken));
+            await pipeline.WriteAsync(await Client.AdjustRolesAsync(request with { PlanOnly = false }, cancellationToken));
         }
     }
 }

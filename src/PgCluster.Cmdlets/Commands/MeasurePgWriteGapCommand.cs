@@ -42,7 +42,7 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var session = Uri is null || IsClusterSpecified ? Session : null;
-        var uri = Uri ?? await Cluster.GetClientUriAsync(cancellationToken);
+        var uri = Uri ?? await Client.GetClientUriAsync(cancellationToken);
         pipeline.Verbose($"Starting {Writers} writers.");
         var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = uri, Writers = Writers }, cancellationToken);
         try

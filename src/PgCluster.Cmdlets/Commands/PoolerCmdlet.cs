@@ -11,7 +11,7 @@ public abstract class PoolerCmdlet : ClusterCmdlet
     /// </summary>
     private protected async Task<List<PoolerInfo>> FindAsync(string[]? names, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var all = await Cluster.GetPoolersAsync(cancellationToken);
+        var all = await Client.GetPoolersAsync(cancellationToken);
         Session.Remember(all);
         var (found, missing) = NamePattern.Select(all, names, p => p.Name, !IsQuery);
         foreach (var name in missing)

@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class RemovePgClusterNodeCommand : MembershipCmdlet
 {
     /// <inheritdoc cref="InvokePgHandoverCommand.Name"/>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [NameFromObject("node")]
@@ -24,7 +24,7 @@ public sealed class RemovePgClusterNodeCommand : MembershipCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new RemoveNodeRequest { Name = Name, StopServer = StopServer, Why = Reason, Actor = Caller.Name };
-        var operation = await Cluster.PrepareAsync(request, cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"Remove {Spelled(Name)} from cluster '{Cluster.Name}'").RunAsync(cancellationToken);
+        var operation = await Client.PrepareAsync(request, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Remove {Spelled(Name)} from cluster '{Client.Name}'").RunAsync(cancellationToken);
     }
 }

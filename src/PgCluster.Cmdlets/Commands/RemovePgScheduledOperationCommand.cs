@@ -18,11 +18,11 @@ public sealed class RemovePgScheduledOperationCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var operation = await Cluster.Schedule.FindCancellableAsync(Id, cancellationToken);
+        var operation = await Client.Schedule.FindCancellableAsync(Id, cancellationToken);
         var change = $"Cancel the scheduled {operation.Description} in cluster '{Session.Cluster}'";
         if ((await pipeline.ShouldProcessAsync(change, $"{change}?", "Cancel a scheduled operation")).Yes)
         {
-            await Cluster.Schedule.CancelAsync(Id, cancellationToken);
+            await Client.Schedule.CancelAsync(Id, cancellationToken);
         }
     }
 }

@@ -10,7 +10,7 @@ namespace PgCluster.Commands;
 public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
 {
     /// <summary>The nodes, as names or objects, which are processed one at a time. At least one node must match.</summary>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -48,7 +48,7 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
     private async Task RepairAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new RepairRequest { Node = name, Method = Method, KeepCopy = KeepCopy, Why = Reason, Actor = Caller.Name };
-        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var operation = await Client.PrepareAsync(request, cancellationToken);
         var plan = operation.Details;
         if (operation.Plan.HasNothingToDo)
         {

@@ -13,7 +13,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
     /// <summary>The names of the nodes. The default is all nodes. The cmdlet determines the restart order, also for piped nodes.</summary>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -41,7 +41,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var session = Session;
-        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), NamesBelow(Name), n => n, !IsQuery);
+        var (found, missing) = NamePattern.Select(await Client.GetNodeNamesAsync(cancellationToken), NamesBelow(Name), n => n, !IsQuery);
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(NoSuchNode(name)));

@@ -13,7 +13,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
     private bool _failed;
 
     /// <inheritdoc cref="SuspendPgPoolerCommand.Name"/>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -56,7 +56,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
 
     private async Task RestartAsync(PoolerInfo pooler, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var plan = await Cluster.Poolers.PlanRestartAsync(pooler, Force, cancellationToken);
+        var plan = await Client.Poolers.PlanRestartAsync(pooler, Force, cancellationToken);
         var lost = (plan.Dropped, plan.LosePrepared) switch
         {
             (0, 0) => "",
@@ -80,6 +80,6 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
             pipeline.Warning($"Pooler '{pooler.Name}' has {plan.Clients} clients{lost}.");
         }
 
-        await pipeline.WriteAsync(await Cluster.Poolers.RestartAsync(pooler, Force, cancellationToken));
+        await pipeline.WriteAsync(await Client.Poolers.RestartAsync(pooler, Force, cancellationToken));
     }
 }

@@ -62,7 +62,7 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
             Why = Reason,
             Actor = Caller.Name,
         };
-        var restore = await Cluster.PrepareAsync(request, new TextProgress(pipeline, "Recovery"), cancellationToken);
+        var restore = await Client.PrepareAsync(request, new TextProgress(pipeline, "Recovery"), cancellationToken);
         await new OperationPrompt(pipeline, restore, $"Restore of {Session.Cluster}")
         {
             Change = restore.Change,

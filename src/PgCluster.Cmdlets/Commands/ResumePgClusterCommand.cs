@@ -16,7 +16,7 @@ public sealed class ResumePgClusterCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var standing = await Cluster.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
+        var standing = await Client.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
         var earlier = standing is null ? "" : string.Create(
             CultureInfo.InvariantCulture, $", suspended until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why}");
         var change = string.Create(
@@ -27,7 +27,7 @@ public sealed class ResumePgClusterCommand : ClusterCmdlet
             return;
         }
 
-        if (await Cluster.ResumeAsync(Caller.Name, Force, cancellationToken) is { } ended)
+        if (await Client.ResumeAsync(Caller.Name, Force, cancellationToken) is { } ended)
         {
             await pipeline.WriteAsync(ended);
         }

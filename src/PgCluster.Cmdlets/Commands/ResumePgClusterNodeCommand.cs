@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class ResumePgClusterNodeCommand : ClusterCmdlet
 {
     /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -32,7 +32,7 @@ public sealed class ResumePgClusterNodeCommand : ClusterCmdlet
             return;
         }
 
-        if (await Cluster.ResumeNodeAsync(name, Caller.Name, cancellationToken) is { } ended)
+        if (await Client.ResumeNodeAsync(name, Caller.Name, cancellationToken) is { } ended)
         {
             await pipeline.WriteAsync(ended);
         }

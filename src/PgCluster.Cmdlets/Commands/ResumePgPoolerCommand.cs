@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class ResumePgPoolerCommand : PoolerCmdlet
 {
     /// <inheritdoc cref="SuspendPgPoolerCommand.Name"/>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -50,7 +50,7 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
         var resumed = await EachAsync(chosen, pooler => ResumeAsync(pooler, pipeline, cancellationToken), pipeline, cancellationToken);
         if (PassThru && resumed.Count > 0)
         {
-            await WriteNowAsync(Cluster, resumed, pipeline, cancellationToken);
+            await WriteNowAsync(Client, resumed, pipeline, cancellationToken);
         }
     }
 
@@ -64,7 +64,7 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
 
         try
         {
-            var wasPaused = await Cluster.Poolers.ResumeAsync(pooler, LeaseId, budget.Token);
+            var wasPaused = await Client.Poolers.ResumeAsync(pooler, LeaseId, budget.Token);
             pipeline.Verbose(
                 wasPaused
                     ? $"Pooler '{pooler.Name}' was resumed."

@@ -10,6 +10,7 @@ public sealed class SelectPgClusterCommand : AsyncPgCmdlet
 {
     /// <summary>The session, or the name of a connected cluster.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true)]
+    [Alias("Cluster")]
     [SessionFromName]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public PgClusterSession Connection { get; set; } = null!;

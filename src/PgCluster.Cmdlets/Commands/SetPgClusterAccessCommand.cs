@@ -15,5 +15,5 @@ public sealed class SetPgClusterAccessCommand : SettingsCmdlet
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        ChangeAsync(Cluster, new() { Rules = Rule }, pipeline, cancellationToken);
+        ChangeAsync(Client, new() { Rules = Rule }, pipeline, cancellationToken);
 }

@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class SetPgClusterNodeCommand : MembershipCmdlet
 {
     /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -81,7 +81,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
             SyncPriority = SyncPriority, ReplicateFrom = ReplicateFrom, CloneFrom = CloneFrom, NoLoadBalance = NoLoadBalance, Tags = Tag,
             Why = Reason, Actor = Caller.Name,
         };
-        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var operation = await Client.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         if (plan.HasNothingToDo)
         {

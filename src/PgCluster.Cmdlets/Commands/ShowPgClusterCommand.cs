@@ -25,7 +25,7 @@ public sealed class ShowPgClusterCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var view = new LiveView(Cluster, Interval);
+        var view = new LiveView(Client, Interval);
         if (!Once && await pipeline.AskAsync(_ => HasTerminal() && !IsCaptured() ? Host.UI : null) is { RawUI: var raw } ui)
         {
             var screen = new Screen(

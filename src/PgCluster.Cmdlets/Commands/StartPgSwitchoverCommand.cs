@@ -34,7 +34,8 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     /// </summary>
     [Parameter]
     [ValidateNotNull]
-    [SessionFromName]
+    [Alias("Cluster")]
+    [SessionFromName(OpensKnownClusters = true)]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public PgClusterSession? Connection { get; set; }
 

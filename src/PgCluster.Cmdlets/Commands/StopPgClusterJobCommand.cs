@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 public sealed class StopPgClusterJobCommand : ClusterCmdlet
 {
     /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -33,7 +33,7 @@ public sealed class StopPgClusterJobCommand : ClusterCmdlet
 
     private async Task CancelAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        if (await Cluster.FindJobAsync(name, Id, cancellationToken) is not { } job)
+        if (await Client.FindJobAsync(name, Id, cancellationToken) is not { } job)
         {
             pipeline.Verbose($"No job is running on node '{name}' of cluster '{Session.Cluster}'.");
             return;
@@ -42,7 +42,7 @@ public sealed class StopPgClusterJobCommand : ClusterCmdlet
         var change = $"Cancel the {job} on node '{name}' of cluster '{Session.Cluster}'";
         if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Stop-PgClusterJob")).Yes)
         {
-            await Cluster.CancelJobAsync(name, job.Id, Caller.Name, cancellationToken);
+            await Client.CancelJobAsync(name, job.Id, Caller.Name, cancellationToken);
         }
     }
 }

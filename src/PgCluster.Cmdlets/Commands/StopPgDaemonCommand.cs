@@ -10,7 +10,7 @@ namespace PgCluster.Commands;
 public sealed class StopPgDaemonCommand : DaemonCmdlet
 {
     /// <summary>The daemons, as names or objects. At least one daemon must match.</summary>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -40,7 +40,7 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         // A daemon has to be stoppable also when etcd fails in the middle of this look.
-        var looking = Cluster.GetClusterAsync(cancellationToken);
+        var looking = Client.GetClusterAsync(cancellationToken);
         await ((Task)looking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var cluster = looking.IsCompletedSuccessfully ? await looking : null;
         foreach (var daemon in await FindAsync(Name, pipeline, cancellationToken, running: true))
@@ -62,7 +62,7 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
 
             try
             {
-                await Cluster.Daemons.StopAsync(
+                await Client.Daemons.StopAsync(
                     daemon, Drain ? TimeSpan.FromSeconds(DrainTimeoutSec) : null, TimeSpan.FromSeconds(TimeoutSec), cancellationToken);
             }
             catch (PgClusterException e)

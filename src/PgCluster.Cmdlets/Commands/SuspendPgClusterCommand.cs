@@ -27,7 +27,7 @@ public sealed class SuspendPgClusterCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var standing = await Cluster.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
+        var standing = await Client.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
         var earlier = standing is null ? "" : string.Create(
             CultureInfo.InvariantCulture,
             $" (replaces the suspension until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})");
@@ -36,7 +36,7 @@ public sealed class SuspendPgClusterCommand : ClusterCmdlet
             $"Suspend automatic failover of cluster '{Session.Cluster}' for {Duration:c}: {Reason}{earlier}");
         if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Suspend-PgCluster")).Yes)
         {
-            await pipeline.WriteAsync(await Cluster.SuspendAsync(Duration, Reason, Caller.Name, Force, cancellationToken));
+            await pipeline.WriteAsync(await Client.SuspendAsync(Duration, Reason, Caller.Name, Force, cancellationToken));
         }
     }
 }

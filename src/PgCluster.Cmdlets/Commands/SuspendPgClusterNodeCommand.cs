@@ -10,7 +10,7 @@ namespace PgCluster.Commands;
 public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
 {
     /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -56,7 +56,7 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
         {
             Node = name, Length = For, Drain = Drain, DrainTimeout = DrainTimeout, Force = Force, Why = Reason, Actor = Caller.Name,
         };
-        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var operation = await Client.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         await new OperationPrompt(pipeline, operation, $"Take {name} of {plan.Cluster} out of service")
         {

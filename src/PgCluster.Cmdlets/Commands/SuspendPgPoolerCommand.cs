@@ -13,7 +13,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     private readonly Dictionary<PgClusterSession, List<PoolerInfo>> _chosen = [];
 
     /// <summary>The poolers, as names or objects. At least one pooler must match.</summary>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Pooler")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -43,10 +43,10 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        if (TimeoutSec >= (ExpirySec ?? Cluster.PauseExpiry.TotalSeconds))
+        if (TimeoutSec >= (ExpirySec ?? Client.PauseExpiry.TotalSeconds))
         {
             var expiry = ExpirySec is null
-                ? $"failover.pause_expiry ({DurationText.Format(Cluster.PauseExpiry)})"
+                ? $"failover.pause_expiry ({DurationText.Format(Client.PauseExpiry)})"
                 : $"-ExpirySec {ExpirySec}";
             throw new PgClusterException(
                 Reason.InvalidArgument,

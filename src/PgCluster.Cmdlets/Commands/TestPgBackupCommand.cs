@@ -5,8 +5,8 @@ namespace PgCluster.Commands;
 
 /// <summary>Proves a backup by restoring it into a temporary server and running <c>pg_amcheck</c>.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgBackup")]
-[OutputType(typeof(BackupTestResult))]
-public sealed class TestPgBackupCommand : ClusterCmdlet
+[OutputType(typeof(BackupTestResult), typeof(bool), typeof(PSObject))]
+public sealed class TestPgBackupCommand : ClusterCmdlet, ITestCmdlet
 {
     private const string RunScript = """
         param($Script, $Server)
@@ -50,6 +50,14 @@ public sealed class TestPgBackupCommand : ClusterCmdlet
     [ValidateNotNullOrEmpty]
     public string? PesterPath { get; set; }
 
+    /// <inheritdoc cref="ITestCmdlet.Quiet"/>
+    [Parameter]
+    public SwitchParameter Quiet { get; set; }
+
+    /// <inheritdoc cref="ITestCmdlet.AsPester"/>
+    [Parameter]
+    public SwitchParameter AsPester { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
@@ -59,12 +67,12 @@ public sealed class TestPgBackupCommand : ClusterCmdlet
             throw new PgClusterException(Reason.InvalidArgument, $"the Pester file {file} does not exist") { Target = file };
         }
 
-        var result = await Cluster.Backups.TestAsync(
+        var result = await Client.Backups.TestAsync(
             Node, Label, ScriptBlock is null && file is null ? null : CheckAsync,
             new TextProgress(pipeline, $"Test restore of {Session.Cluster}"),
             cancellationToken);
-        await pipeline.WriteAsync(result);
-        if (result.Error is { } error)
+        await Verdict!.WriteAsync(pipeline, $"Backup of {Session}", [TestVerdict.Result("Restore", result.Passed, $"{result}")], [result]);
+        if (result.Error is { } error && !Quiet && !AsPester)
         {
             var message = $"the test restore of {result.Label} failed: {error}";
             await pipeline.WriteErrorAsync(

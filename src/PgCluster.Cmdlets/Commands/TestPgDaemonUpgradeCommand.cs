@@ -5,11 +5,11 @@ namespace PgCluster.Commands;
 
 /// <summary>Tests whether each daemon can be upgraded in place.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgDaemonUpgrade")]
-[OutputType(typeof(DaemonRehearsal))]
-public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet
+[OutputType(typeof(DaemonRehearsal), typeof(bool), typeof(PSObject))]
+public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet, ITestCmdlet
 {
     /// <summary>The names of the daemons. The default is all running daemons.</summary>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -17,13 +17,27 @@ public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet
     [ArgumentCompleter(typeof(DaemonCompleter))]
     public string[]? Name { get; set; }
 
+    /// <inheritdoc cref="ITestCmdlet.Quiet"/>
+    [Parameter]
+    public SwitchParameter Quiet { get; set; }
+
+    /// <inheritdoc cref="ITestCmdlet.AsPester"/>
+    [Parameter]
+    public SwitchParameter AsPester { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        List<DaemonRehearsal> results = [];
         foreach (var daemon in await FindAsync(NamesBelow(Name), pipeline, cancellationToken, running: true))
         {
             pipeline.Verbose($"Testing {daemon.Program} as the successor of {daemon.Name} (pid {daemon.Pid} on {daemon.Machine}).");
-            await pipeline.WriteAsync(await Cluster.Daemons.RehearseAsync(daemon, cancellationToken));
+            results.Add(await Client.Daemons.RehearseAsync(daemon, cancellationToken));
         }
+
+        var unlisted = Name is null ? Unlisted.Select(error => TestVerdict.Result("Host", passed: false, error.Message)) : [];
+        await Verdict!.WriteAsync(
+            pipeline, $"Upgrade of {Session}", [.. results.Select(r => TestVerdict.Result(r.Name, r.Succeeded, $"{r}")), .. unlisted],
+            results);
     }
 }

@@ -5,8 +5,8 @@ namespace PgCluster.Commands;
 
 /// <summary>Tests whether every acknowledged commit would survive the loss of a node or a failure domain.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgDurability")]
-[OutputType(typeof(DurabilityVerdict))]
-public sealed class TestPgDurabilityCommand : ClusterCmdlet
+[OutputType(typeof(DurabilityVerdict), typeof(bool), typeof(PSObject))]
+public sealed class TestPgDurabilityCommand : ClusterCmdlet, ITestCmdlet
 {
     /// <summary>
     /// The loss to simulate. <c>Node</c> is any single node. <c>Zone</c> is all nodes of any one failure domain
@@ -14,6 +14,14 @@ public sealed class TestPgDurabilityCommand : ClusterCmdlet
     /// </summary>
     [Parameter(Position = 0)]
     public DurabilityScope Survive { get; set; } = DurabilityScope.Node;
+
+    /// <inheritdoc cref="ITestCmdlet.Quiet"/>
+    [Parameter]
+    public SwitchParameter Quiet { get; set; }
+
+    /// <inheritdoc cref="ITestCmdlet.AsPester"/>
+    [Parameter]
+    public SwitchParameter AsPester { get; set; }
 
     /// <inheritdoc/>
     private protected override bool ContinuesAfterError => true;
@@ -23,9 +31,9 @@ public sealed class TestPgDurabilityCommand : ClusterCmdlet
     {
         pipeline.Verbose(
             $"Simulating the loss of each {(Survive == DurabilityScope.Node ? "node" : "failure domain")} of cluster '{Session.Cluster}'.");
-        foreach (var verdict in await Cluster.TestDurabilityAsync(Survive, cancellationToken))
-        {
-            await pipeline.WriteAsync(verdict);
-        }
+        var verdicts = await Client.TestDurabilityAsync(Survive, cancellationToken);
+        await Verdict!.WriteAsync(
+            pipeline, $"Durability of {Session}",
+            [.. verdicts.Select(v => TestVerdict.Result($"Loss of {v.Lost}", v.Survives, $"{v}: {v.Evidence}", v.Advice))], verdicts);
     }
 }

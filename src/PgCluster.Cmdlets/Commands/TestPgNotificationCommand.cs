@@ -5,8 +5,8 @@ namespace PgCluster.Commands;
 
 /// <summary>Sends a test message from the agents to the notification receivers.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgNotification")]
-[OutputType(typeof(bool), typeof(NotificationResult))]
-public sealed class TestPgNotificationCommand : ClusterCmdlet
+[OutputType(typeof(bool), typeof(NotificationResult), typeof(PSObject))]
+public sealed class TestPgNotificationCommand : ClusterCmdlet, ITestCmdlet
 {
     /// <summary>The names of the receivers. The default is all receivers.</summary>
     [Parameter(Position = 0)]
@@ -15,7 +15,7 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet
     public string[]? Name { get; set; }
 
     /// <summary>The nodes whose agents send the message. The default is all nodes.</summary>
-    [Parameter]
+    [Parameter(ValueFromPipeline = true)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     [NameFromObject("node")]
@@ -26,13 +26,21 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet
     [Parameter]
     public SwitchParameter Detailed { get; set; }
 
+    /// <inheritdoc cref="ITestCmdlet.Quiet"/>
+    [Parameter]
+    public SwitchParameter Quiet { get; set; }
+
+    /// <inheritdoc cref="ITestCmdlet.AsPester"/>
+    [Parameter]
+    public SwitchParameter AsPester { get; set; }
+
     /// <inheritdoc/>
     private protected override bool ContinuesAfterError => true;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var diagnostics = await Cluster.GetDiagnosticsAsync(cancellationToken);
+        var diagnostics = await Client.GetDiagnosticsAsync(cancellationToken);
         var receivers = NamePattern.Require(
             diagnostics.Receivers, Name, name => name, "receiver in [[notifications]]", Reason.InvalidArgument);
         var nodes = NamePattern.Require(diagnostics.Nodes, Node, name => name, "node", Reason.NodeNotFound);
@@ -45,21 +53,13 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet
                 : "Nothing was sent: -Name matches no receiver, or -Node matches no node.");
         }
 
-        foreach (var result in results)
+        foreach (var result in results.Where(r => !r.Delivered && !Detailed && !Quiet && !AsPester))
         {
-            if (Detailed)
-            {
-                await pipeline.WriteAsync(result);
-            }
-            else if (!result.Delivered)
-            {
-                pipeline.Warning($"{result.Node} could not notify {result.Name}: {result.Error}");
-            }
+            pipeline.Warning($"{result.Node} could not notify {result.Name}: {result.Error}");
         }
 
-        if (!Detailed)
-        {
-            await pipeline.WriteAsync(results.Length > 0 && results.All(r => r.Delivered));
-        }
+        await Verdict!.WriteAsync(
+            pipeline, $"Notifications of {Session}",
+            [.. results.Select(r => TestVerdict.Result($"{r.Node} to {r.Name}", r.Delivered, $"{r}"))], Detailed ? results : null);
     }
 }

@@ -6,8 +6,8 @@ namespace PgCluster.Commands;
 
 /// <summary>Runs the preflight checks of a database move.</summary>
 [Cmdlet(VerbsDiagnostic.Test, "PgSwitchover")]
-[OutputType(typeof(bool), typeof(OperationPlan))]
-public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet
+[OutputType(typeof(bool), typeof(OperationPlan), typeof(PSObject))]
+public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet, ITestCmdlet
 {
     /// <summary>Tests a rollback instead of the move.</summary>
     [Parameter]
@@ -20,22 +20,19 @@ public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet
     [Parameter]
     public SwitchParameter Detailed { get; set; }
 
+    /// <inheritdoc cref="ITestCmdlet.Quiet"/>
+    [Parameter]
+    public SwitchParameter Quiet { get; set; }
+
+    /// <inheritdoc cref="ITestCmdlet.AsPester"/>
+    [Parameter]
+    public SwitchParameter AsPester { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var options = OptionsAreGiven || !await Switchover.IsDefinedAsync(cancellationToken) ? Options : null;
         var plan = (await Switchover.PrepareAsync(new MoveRequest(Rollback) { Options = options }, cancellationToken)).Plan;
-        if (Detailed)
-        {
-            await pipeline.WriteAsync(plan);
-            return;
-        }
-
-        foreach (var check in plan.Checks.Where(c => c.Status != CheckStatus.Passed))
-        {
-            pipeline.Verbose($"{check.Status}: {check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}");
-        }
-
-        await pipeline.WriteAsync(plan.Refusal is null);
+        await Verdict!.WriteAsync(pipeline, $"Database move from {plan.From} to {plan.To}", plan.Checks, Detailed ? [plan] : null);
     }
 }

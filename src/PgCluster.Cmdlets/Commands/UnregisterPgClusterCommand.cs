@@ -11,7 +11,7 @@ public sealed class UnregisterPgClusterCommand : MembershipCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var operation = await Cluster.PrepareAsync(new ReleaseRequest { Why = Reason, Actor = Caller.Name }, cancellationToken);
+        var operation = await Client.PrepareAsync(new ReleaseRequest { Why = Reason, Actor = Caller.Name }, cancellationToken);
         await new OperationPrompt(pipeline, operation, $"Release cluster '{operation.Plan.Cluster}', which then has no automatic failover")
             .RunAsync(cancellationToken);
     }

@@ -13,7 +13,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
     /// <inheritdoc cref="TestPgDaemonUpgradeCommand.Name"/>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Daemon")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]

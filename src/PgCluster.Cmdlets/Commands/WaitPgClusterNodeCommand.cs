@@ -15,7 +15,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
     private readonly Dictionary<PgClusterSession, HashSet<string>?> _chosen = [];
 
     /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>
-    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]

@@ -16,7 +16,7 @@ public sealed class WaitPgOperationCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var report = await Cluster.WaitForOperationAsync(
+        var report = await Client.WaitForOperationAsync(
             Id, plan => new OperationProgress(pipeline, plan, $"Operation {plan.Kind} of {plan.Cluster}"), cancellationToken);
         if (report is null)
         {

@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -6,13 +7,13 @@ namespace PgCluster.Commands;
 /// <summary>Streams the events of a cluster.</summary>
 [Cmdlet(VerbsCommon.Watch, "PgCluster")]
 [OutputType(typeof(ClusterEvent))]
-public sealed class WatchPgClusterCommand : ClusterCmdlet
+public sealed class WatchPgClusterCommand : WatchCmdlet
 {
-    /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    private protected override async Task WatchAsync(
+        ClusterConnection cluster, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Watching cluster '{Session.Cluster}'.");
-        await foreach (var one in Cluster.WatchAsync(cancellationToken))
+        pipeline.Verbose($"Watching cluster '{cluster.Name}'.");
+        await foreach (var one in cluster.WatchAsync(cancellationToken))
         {
             await pipeline.WriteAsync(one);
         }

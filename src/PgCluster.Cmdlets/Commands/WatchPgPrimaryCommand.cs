@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -6,17 +7,17 @@ namespace PgCluster.Commands;
 /// <summary>Streams changes of the primary, and warns of split brain.</summary>
 [Cmdlet(VerbsCommon.Watch, "PgPrimary")]
 [OutputType(typeof(PrimaryChange))]
-public sealed class WatchPgPrimaryCommand : ClusterCmdlet
+public sealed class WatchPgPrimaryCommand : WatchCmdlet
 {
-    /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    private protected override async Task WatchAsync(
+        ClusterConnection cluster, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        pipeline.Verbose($"Watching the primary of cluster '{Session.Cluster}'.");
-        await foreach (var change in Cluster.WatchPrimaryAsync(pipeline.Warning, cancellationToken))
+        pipeline.Verbose($"Watching the primary of cluster '{cluster.Name}'.");
+        await foreach (var change in cluster.WatchPrimaryAsync(pipeline.Warning, cancellationToken))
         {
             if (change.Kind == PrimaryChangeKind.SplitBrain)
             {
-                pipeline.Warning($"Split brain in cluster '{Session.Cluster}': {change.Evidence}");
+                pipeline.Warning($"Split brain in cluster '{cluster.Name}': {change.Evidence}");
             }
 
             await pipeline.WriteAsync(change);

@@ -5,9 +5,14 @@ using PgCluster.Client;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Completes names from what this runspace has seen, or from a configuration file. Never asks anybody, never throws.</summary>
+/// <summary>Completes names from what this runspace has seen, or from a configuration file. It never throws.</summary>
 public abstract class NameCompleter : IArgumentCompleter
 {
+    /// <summary>The session that the command would use; null if it would open <see cref="File"/>.</summary>
+    private protected PgClusterSession? Session { get; private set; }
+
+    private protected string? File { get; private set; }
+
     /// <inheritdoc/>
     public IEnumerable<CompletionResult> CompleteArgument(
         string commandName, string parameterName, string wordToComplete, CommandAst commandAst, IDictionary fakeBoundParameters)
@@ -15,7 +20,8 @@ public abstract class NameCompleter : IArgumentCompleter
         try
         {
             var typed = (wordToComplete ?? "").Trim('\'', '"');
-            var session = fakeBoundParameters?[nameof(ClusterCmdlet.Connection)] switch
+            var cluster = fakeBoundParameters?[nameof(ClusterCmdlet.Connection)] ?? fakeBoundParameters?[nameof(ClusterCmdlet.Cluster)];
+            var session = cluster switch
             {
                 PgClusterSession given => given,
                 PSObject { BaseObject: PgClusterSession given } => given,
@@ -23,8 +29,10 @@ public abstract class NameCompleter : IArgumentCompleter
                     RunspaceSessions.Current.Open.FirstOrDefault(s => string.Equals(s.Cluster, name, StringComparison.OrdinalIgnoreCase)),
                 _ => null,
             };
-            var file = fakeBoundParameters?[nameof(ClusterCmdlet.ConfigFile)]?.ToString();
+            var file = fakeBoundParameters?[nameof(ClusterCmdlet.ConfigFile)]?.ToString()
+                ?? (cluster is string known && session is null ? ClusterCatalog.Find(known)?.File : null);
             session ??= file is null ? RunspaceSessions.Current.Default : null;
+            (Session, File) = (session, file);
             CompletionResult[] found = [.. Names(
                 RunspaceSessions.Current, () => session is null ? Read(file) : (session.Nodes, session.KnownPoolers))
                 .Where(n => n.StartsWith(typed, StringComparison.OrdinalIgnoreCase))

@@ -11,7 +11,7 @@ public sealed class KnownClusterCompleter : NameCompleter
     /// <inheritdoc/>
     private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) =>
         ClusterCatalog.Read().GroupBy(k => k.Name, StringComparer.OrdinalIgnoreCase)
-            .SelectMany(same => same.Count() == 1 ? [same.Key] : same.Select(k => k.FileName));
+            .SelectMany(same => same.Count() == 1 ? [same.Key] : same.Select(k => k.FileName)).Concat(state.Open.Select(s => s.Cluster));
 }
 
 /// <summary>Usual lengths of a suspension, which also show how a duration is written.</summary>
@@ -40,4 +40,25 @@ public sealed class OptionCompleter : IArgumentCompleter
             .Select(o => new CompletionResult(
                 $"@{{ '{o.Path}' = '{CodeGeneration.EscapeSingleQuotedStringContent(o.Default)}' }}", o.Path,
                 CompletionResultType.ParameterValue, o.Help));
+}
+
+/// <summary>The kinds of operation in the history.</summary>
+public sealed class OperationKindCompleter : NameCompleter
+{
+    internal static IEnumerable<string> All => typeof(OperationKinds).GetFields().Select(kind => (string)kind.GetRawConstantValue()!);
+
+    /// <inheritdoc/>
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) => All;
+}
+
+/// <summary>Each limit of a database move whose name has what was typed, as a hashtable with its default.</summary>
+public sealed class LimitCompleter : IArgumentCompleter
+{
+    /// <inheritdoc/>
+    public IEnumerable<CompletionResult> CompleteArgument(
+        string commandName, string parameterName, string wordToComplete, CommandAst commandAst, IDictionary fakeBoundParameters) =>
+        from limit in typeof(SwitchoverLimits).GetProperties()
+        where limit.CanWrite && limit.Name.Contains(wordToComplete ?? "", StringComparison.OrdinalIgnoreCase)
+        let value = limit.GetValue(new SwitchoverLimits())
+        select new CompletionResult($"@{{ {limit.Name} = '{(value is TimeSpan time ? DurationText.Format(time) : value)}' }}");
 }

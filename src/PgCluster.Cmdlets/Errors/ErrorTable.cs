@@ -162,6 +162,9 @@ public static class ErrorTable
         Reason.SchemaChanged => new(
             "SchemaChanged", ErrorCategory.InvalidOperation,
             "No cutover took place. Do not change the schema during a database move. Test-PgSwitchover -Verbose shows how to continue."),
+        Reason.QueryFailed => new(
+            "QueryFailed", ErrorCategory.InvalidOperation,
+            "Correct the statement, or the login: -Credential, or PGUSER with your password file."),
         Reason.DataRejected => new(
             "DataRejected", ErrorCategory.InvalidData,
             "No cutover took place. Correct the rows in the source, then run Start-PgSwitchover to resume the move."),

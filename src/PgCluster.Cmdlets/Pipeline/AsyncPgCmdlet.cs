@@ -17,6 +17,9 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     /// <summary>The cluster of the output, unless <see cref="CmdletPipeline.Origin"/> is set.</summary>
     internal virtual ClusterOrigin? OutputOrigin => null;
 
+    /// <summary>Null unless the cmdlet has the verb Test.</summary>
+    internal TestVerdict? Verdict => field ??= this is ITestCmdlet options ? new(this, options) : null;
+
     /// <summary>True if the cmdlet neither changes a cluster nor waits for it. Only a query may select nothing.</summary>
     private protected bool IsQuery =>
         MyInvocation.MyCommand is CmdletInfo { Verb: "Get" or "Test" or "Watch" or "Show" or "Export" or "Compare" };
@@ -52,13 +55,18 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     protected virtual ValueTask CloseAsync() => ValueTask.CompletedTask;
 
     /// <inheritdoc/>
-    protected sealed override void BeginProcessing() => Run(PrepareBegin, BeginAsync);
+    protected sealed override void BeginProcessing() =>
+        Run(Verdict is { } verdict ? verdict.Begin + (Action)PrepareBegin : PrepareBegin, BeginAsync);
 
     /// <inheritdoc/>
     protected sealed override void ProcessRecord() => Run(PrepareProcess, ProcessAsync);
 
     /// <inheritdoc/>
-    protected sealed override void EndProcessing() => Run(null, EndAsync);
+    protected sealed override void EndProcessing()
+    {
+        Run(null, EndAsync);
+        Verdict?.End();
+    }
 
     /// <inheritdoc/>
     protected sealed override void StopProcessing()
@@ -100,6 +108,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     private void Fail(ErrorRecord error)
     {
         _hasEnded = true;
+        Verdict?.NoteError(error);
         if (MyInvocation.MyCommand is CmdletInfo { Verb: "Get" or "Test" or "Wait" or "Watch" or "Show" or "Export" or "Disconnect" }
             && MyInvocation.BoundParameters.GetValueOrDefault("ErrorAction") is ActionPreference.SilentlyContinue
                 or ActionPreference.Ignore)

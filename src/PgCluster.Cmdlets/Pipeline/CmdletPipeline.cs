@@ -72,7 +72,11 @@ public sealed class CmdletPipeline : IDisposable
 
     /// <summary>Writes a non-terminating error; waits as <see cref="WriteAsync"/> does.</summary>
     /// <exception cref="OperationCanceledException">The cmdlet was stopped.</exception>
-    public Task WriteErrorAsync(ErrorRecord error) => WriteBoundedAsync(cmdlet => cmdlet.WriteError(error.For(cmdlet)));
+    public Task WriteErrorAsync(ErrorRecord error) => WriteBoundedAsync(cmdlet =>
+    {
+        cmdlet.Verdict?.NoteError(error);
+        cmdlet.WriteError(error.For(cmdlet));
+    });
 
     /// <summary>What is being done to whom.</summary>
     public void Verbose(string text) => Post(cmdlet => cmdlet.WriteVerbose(VisibleText.Of(text)));

@@ -35,21 +35,24 @@ internal static class ClusterCatalog
 
     /// <summary>The file of the one cluster that has this name, or whose file has it.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: there is none, or more than one.</exception>
-    public static string FileOf(string name)
+    public static string FileOf(string name) => Find(name)?.File ?? throw new PgClusterException(
+        Reason.InvalidConfiguration,
+        $"cluster '{name}' was not found in {string.Join(" or ", Folders)}"
+        + $"{(Read() is [_, ..] known ? $" (available: {string.Join(", ", known.Select(k => k.Name).Distinct())})" : "")}")
+    {
+        Target = name,
+        Remedy = $"specify the path of the cluster's configuration file, or copy that file into {Folders[0]}",
+    };
+
+    /// <summary>Like <see cref="FileOf"/>, but returns null if there is none.</summary>
+    public static KnownCluster? Find(string name)
     {
         var known = Read();
         var byFile = known.FindAll(k => name.Equals(k.FileName, StringComparison.OrdinalIgnoreCase));
         return (byFile.Count > 0 ? byFile : known.FindAll(k => name.Equals(k.Name, StringComparison.OrdinalIgnoreCase))) switch
         {
-            [var only] => only.File,
-            [] => throw new PgClusterException(
-                Reason.InvalidConfiguration,
-                $"cluster '{name}' was not found in {string.Join(" or ", Folders)}"
-                + $"{(known.Count > 0 ? $" (available: {string.Join(", ", known.Select(k => k.Name).Distinct())})" : "")}")
-            {
-                Target = name,
-                Remedy = $"specify the path of the cluster's configuration file, or copy that file into {Folders[0]}",
-            },
+            [var only] => only,
+            [] => null,
             var several => throw new PgClusterException(
                 Reason.InvalidConfiguration, $"more than one cluster is named '{name}': {string.Join(", ", several.Select(k => k.File))}")
             {

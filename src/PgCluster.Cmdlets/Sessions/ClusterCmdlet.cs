@@ -10,21 +10,26 @@ namespace PgCluster.Cmdlets;
 public abstract class ClusterCmdlet : AsyncPgCmdlet
 {
     private readonly Dictionary<string, PgClusterSession> _own = new(StringComparer.Ordinal);
+    private readonly HashSet<PgClusterSession> _processed = [];
     private ClusterChoice _choice = null!;
     private PgClusterSession? _session;
     private bool _recordIsCluster;
-    private bool _nameIsGiven;
-    private bool _fileIsGiven;
-    private bool _connectionIsGiven;
+    private string[] _given = [];
     private CmdletPipeline? _pipeline;
 
     /// <summary>
-    /// The cluster to use, as a session from <c>Connect-PgCluster</c> or the name of a connected cluster. Without <c>-Connection</c> and
-    /// <c>-ConfigFile</c>, the cmdlet uses the default session, and then the file in <c>PGCLUSTER_CONFIG_FILE</c>. An input object, such
-    /// as a node, selects its own cluster.
+    /// The cluster to use, as a name or as any object from that cluster. It must be connected, or have a file in a configuration folder.
+    /// The default is the cluster of the input object, and then the default session. See <c>about_PgCluster</c>.
     /// </summary>
+    [Parameter(ValueFromPipelineByPropertyName = true)]
+    [ValidateNotNullOrEmpty]
+    [NameFromObject("cluster")]
+    [ArgumentCompleter(typeof(KnownClusterCompleter))]
+    public string? Cluster { get; set; }
+
+    /// <summary>The cluster to use, as a session from <c>Connect-PgCluster</c> or as a name.</summary>
     [Parameter(ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
-    [SessionFromName]
+    [SessionFromName(OpensKnownClusters = true)]
     [ArgumentCompleter(typeof(SessionCompleter))]
     public PgClusterSession? Connection { get; set; }
 
@@ -44,7 +49,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     private protected PgClusterSession Session => _session ??= Resolve();
 
     /// <summary>The cluster the record at hand goes to.</summary>
-    private protected ClusterConnection Cluster => Session.Use();
+    private protected ClusterConnection Client => Session.Use();
 
     /// <summary>
     /// <paramref name="names"/>, or none when the record at hand is a cluster or a playground: its property Name is then that of the
@@ -57,30 +62,32 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// <summary>True when an error of one record that is piped in says nothing of those behind it: they are done all the same.</summary>
     private protected virtual bool ContinuesAfterError => false;
 
+    /// <summary>True if a cluster as input selects all its nodes, although the names are mandatory.</summary>
+    private protected virtual bool AcceptsWholeCluster => false;
+
+    private protected CmdletInput Input { get; private set; } = null!;
+
     /// <summary>Does the work for one record.</summary>
     /// <param name="pipeline">Where to write to and ask.</param>
     /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or nobody takes its output any more.</param>
     protected abstract Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken);
 
     /// <inheritdoc/>
-    protected override void PrepareBegin()
-    {
-        // What is bound before the first record comes from the command line.
-        _nameIsGiven = MyInvocation.BoundParameters.ContainsKey("Name");
-        _fileIsGiven = MyInvocation.BoundParameters.ContainsKey(nameof(ConfigFile));
-        _connectionIsGiven = MyInvocation.BoundParameters.ContainsKey(nameof(Connection));
-    }
+    protected override void PrepareBegin() => _given = [.. MyInvocation.BoundParameters.Keys];
 
     /// <inheritdoc/>
     protected override void PrepareProcess()
     {
-        _recordIsCluster = !_fileIsGiven && ConfigFile is not null && !_nameIsGiven;
+        Input = new(this, _given);
+        Input.ResolveNames(IsQuery || MyInvocation.MyCommand is CmdletInfo { Verb: "Wait" }, AcceptsWholeCluster);
+        _recordIsCluster = Input.IsPiped(nameof(ConfigFile)) && Input.IsPiped("Name");
         _choice = new()
         {
             Connection = Connection,
             ConnectionIsNull = Connection is null && MyInvocation.BoundParameters.ContainsKey(nameof(Connection)),
             File = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile),
-            Inputs = CmdletInput.Origins(this),
+            Name = Input.IsPiped(nameof(Cluster)) && Input.Origins.Count > 0 ? null : Cluster,
+            Inputs = Input.Origins,
             IsQuery = IsQuery,
         };
     }
@@ -91,7 +98,10 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         _pipeline = pipeline;
         try
         {
-            await RunAsync(pipeline, cancellationToken);
+            if (!Input.SelectsOnlyItsCluster || _processed.Add(Session))
+            {
+                await RunAsync(pipeline, cancellationToken);
+            }
         }
         catch (PgClusterException e) when (ContinuesAfterError && MyInvocation.ExpectingInput)
         {
@@ -133,7 +143,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// </summary>
     private protected async Task<List<string>> NodesNamedAsync(string[]? names, CancellationToken cancellationToken)
     {
-        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), names, n => n, !IsQuery);
+        var (found, missing) = NamePattern.Select(await Client.GetNodeNamesAsync(cancellationToken), names, n => n, !IsQuery);
         return missing is [var unknown, ..] ? throw NoSuchNode(unknown) : found;
     }
 
@@ -173,7 +183,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
 
     private PgClusterSession Resolve()
     {
-        if (_fileIsGiven && !_connectionIsGiven && Connection is { } piped)
+        if (_given.Contains(nameof(ConfigFile)) && Input.IsPiped(nameof(Connection)) && Connection is { } piped)
         {
             // A piped session is input like any other, so it must agree with -ConfigFile.
             _ = (_choice with { Connection = null, Inputs = [piped.Origin] }).Resolve(OpenOwn);

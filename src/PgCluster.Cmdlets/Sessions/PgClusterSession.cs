@@ -35,7 +35,7 @@ public sealed class PgClusterSession
     public string? ConfigFile { get; }
 
     /// <summary>Names of its nodes as they were known last.</summary>
-    public IReadOnlyList<string> Nodes => _connection.NodeNames;
+    public IReadOnlyList<string> Nodes => ValueList.Of(_connection.NodeNames);
 
     /// <summary>When it was opened, by this machine's clock.</summary>
     public DateTimeOffset OpenedAt { get; }
@@ -57,6 +57,12 @@ public sealed class PgClusterSession
 
     internal Cmdlets.ClusterOrigin Origin { get; }
 
+    /// <summary>True for a closed session that only identifies a file, which the cmdlet opens for its own duration.</summary>
+    internal bool IsReference { get; private set; }
+
+    /// <summary>The names of the PostgreSQL settings, for completion; null until they are first needed.</summary>
+    internal string[]? SettingNames { get; set; }
+
     /// <summary>Names of the poolers seen so far, for completion.</summary>
     internal IReadOnlyList<string> KnownPoolers
     {
@@ -76,6 +82,15 @@ public sealed class PgClusterSession
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     internal static PgClusterSession Open(string? configFile, IReadOnlyDictionary<string, string>? overrides = null) =>
         new(ClusterConnection.Open(configFile, overrides, log: Log), TimeProvider.System.GetUtcNow());
+
+    /// <inheritdoc cref="IsReference"/>
+    internal static PgClusterSession ReferenceTo(string configFile)
+    {
+        var session = Open(configFile);
+        Task.Run(async () => await session.CloseAsync()).GetAwaiter().GetResult();
+        session.IsReference = true;
+        return session;
+    }
 
     /// <inheritdoc cref="ClusterConnection.OpenPatroniAsync"/>
     internal static async Task<PgClusterSession> OpenPatroniAsync(

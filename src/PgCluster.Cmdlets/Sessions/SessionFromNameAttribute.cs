@@ -6,6 +6,9 @@ namespace PgCluster.Cmdlets;
 [AttributeUsage(AttributeTargets.Property)]
 public sealed class SessionFromNameAttribute : ArgumentTransformationAttribute
 {
+    /// <summary>True to accept also the clusters in the configuration folders.</summary>
+    public bool OpensKnownClusters { get; set; }
+
     /// <inheritdoc/>
     public override object? Transform(EngineIntrinsics engineIntrinsics, object? inputData)
     {
@@ -14,9 +17,11 @@ public sealed class SessionFromNameAttribute : ArgumentTransformationAttribute
             return inputData;
         }
 
+        // With this inner exception, a piped string that names no cluster can still bind to another parameter.
         return RunspaceSessions.Current.Find(new(name))
-            ?? throw new ArgumentTransformationMetadataException(
-                $"cluster '{name}' is not connected in this runspace; run Connect-PgCluster first, or use -Name if this is the name "
-                + "of a node, pooler or daemon (a piped string is read as a cluster name)");
+            ?? (OpensKnownClusters && ClusterCatalog.Find(name) is { } known
+                ? PgClusterSession.ReferenceTo(known.File)
+                : throw new ArgumentTransformationMetadataException(
+                    $"cluster '{name}' is not connected in this runspace; run Connect-PgCluster first", new PSInvalidCastException()));
     }
 }

@@ -32,6 +32,7 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
     /// </summary>
     [Parameter]
     [ValidateNotNull]
+    [ArgumentCompleter(typeof(LimitCompleter))]
     public Hashtable? Limit { get; set; }
 
     /// <summary>The switchover of the record at hand.</summary>

@@ -10,6 +10,9 @@ internal sealed record ClusterChoice
 
     public PgClusterSession? Connection { get; init; }
 
+    /// <summary>The value of -Cluster.</summary>
+    public string? Name { get; init; }
+
     /// <summary>The full path of -ConfigFile.</summary>
     public string? File { get; init; }
 
@@ -23,7 +26,7 @@ internal sealed record ClusterChoice
     public bool IsQuery { get; init; }
 
     /// <summary>False if the command says nothing about its cluster.</summary>
-    public bool IsSpecified => Connection is not null || File is not null || Inputs.Count > 0 || ConnectionIsNull;
+    public bool IsSpecified => Connection is not null || File is not null || Name is not null || Inputs.Count > 0 || ConnectionIsNull;
 
     /// <summary>The one cluster of all inputs, or null if none of them names a cluster.</summary>
     public static ClusterOrigin? Common(IEnumerable<ClusterOrigin> inputs)
@@ -44,13 +47,14 @@ internal sealed record ClusterChoice
             throw Refusal("-Connection is null", "pass a session or a cluster name, or omit -Connection to use the default session");
         }
 
-        var session = Connection ?? (File is null ? null : open(File));
-        if (Common(Inputs) is not { } origin)
+        var session = Connection is { IsReference: true } ? open(Connection.ConfigFile!)
+            : Connection ?? (File is null ? null : open(File));
+        if (Common(Name is null ? Inputs : [.. Inputs, Named(Name, session)]) is not { } origin)
         {
             return session ?? Default(open);
         }
 
-        session ??= _sessions.Find(origin, preferred: _default) ?? (origin.ConfigFile is { } file ? open(file) : FromEnvironment(open));
+        session ??= _sessions.Find(origin, preferred: _default) ?? (origin.ConfigFile is { } file ? open(file) : FindFile(origin, open));
         return (session ?? _default) switch
         {
             null => null,
@@ -58,9 +62,20 @@ internal sealed record ClusterChoice
             var other when Connection is not null || File is not null => throw Refusal(
                 $"the input belongs to cluster {origin}, but cluster {other.Origin} was specified",
                 "omit -Connection and -ConfigFile, or pass names instead of objects"),
-            _ => throw Refusal($"the input belongs to cluster {origin}, which is not connected", "run Connect-PgCluster for that cluster"),
+            _ => throw Refusal(
+                $"{(Name is null ? "the input belongs to" : "-Cluster names")} cluster {origin}, which is not connected",
+                "run Connect-PgCluster for that cluster, or put its file into a configuration folder"),
         };
     }
+
+    /// <summary>A typed name can also be that of a file in a configuration folder.</summary>
+    private ClusterOrigin Named(string name, PgClusterSession? specified) =>
+        ObjectOrigins.Of(name) ?? (specified is null && !_sessions.Open.Any(s => s.Origin.Matches(new(name)))
+            && ClusterCatalog.Find(name) is { } known ? new(known.Name, known.File) : new(name));
+
+    private static PgClusterSession? FindFile(ClusterOrigin origin, Func<string, PgClusterSession> open) =>
+        FromEnvironment(open) is var ambient && (ambient is null || !origin.Matches(ambient.Origin))
+        && ClusterCatalog.Find(origin.Name) is { } known ? open(known.File) : ambient;
 
     private PgClusterSession? Default(Func<string, PgClusterSession> open)
     {

@@ -4,25 +4,90 @@ using System.Reflection;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Finds the clusters that the arguments and the current pipeline object of a cmdlet belong to.</summary>
-internal static class CmdletInput
+/// <summary>What the arguments and the current pipeline object of a cmdlet select. Create it on the pipeline thread.</summary>
+internal sealed class CmdletInput
 {
-    // PowerShell has no public access to an object that was bound by property name. A parameter that took every object by value would
-    // let any input start a change.
+    // PowerShell has no public access to an object that was bound by property name.
     private static readonly PropertyInfo? PipelineObject =
         typeof(InternalCommand).GetProperty("CurrentPipelineObject", BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public);
 
-    /// <summary>Call it on the pipeline thread.</summary>
-    public static List<ClusterOrigin> Origins(PSCmdlet cmdlet) =>
-    [
-        .. cmdlet.MyInvocation.BoundParameters.Where(parameter => parameter.Key != nameof(ClusterCmdlet.Connection))
-            .SelectMany(parameter => parameter.Value is string[] names ? names.Cast<object?>() : [parameter.Value])
-            .Append(cmdlet.MyInvocation.ExpectingInput ? Piped(cmdlet) : null)
-            .Select(ObjectOrigins.Of).OfType<ClusterOrigin>().Distinct(),
-    ];
+    private static readonly string[] ClusterParameters =
+        [nameof(ClusterCmdlet.Connection), nameof(ClusterCmdlet.ConfigFile), nameof(ClusterCmdlet.Cluster)];
 
-    private static object? Piped(PSCmdlet cmdlet) => PipelineObject is not null
-        ? PipelineObject.GetValue(cmdlet)
+    private readonly PSCmdlet _cmdlet;
+    private readonly PSObject? _piped;
+    private readonly HashSet<string> _fromPipeline;
+
+    /// <param name="given">The parameters on the command line.</param>
+    public CmdletInput(PSCmdlet cmdlet, IEnumerable<string> given)
+    {
+        (_cmdlet, _piped) = (cmdlet, cmdlet.MyInvocation.ExpectingInput ? Piped(cmdlet) : null);
+        _fromPipeline = [.. Bound.Keys.Except(given)];
+        IsEvent = _piped is not null && ObjectNames.IsEvent(_piped);
+        IsCluster = IsClusterName || (_piped is not null && ObjectNames.IsCluster(_piped));
+        Origins =
+        [
+            .. Bound.Where(parameter => parameter.Key != nameof(ClusterCmdlet.Connection))
+                .SelectMany(parameter => parameter.Value is string[] names ? names.Cast<object?>() : [parameter.Value])
+                .Append(_piped).Select(ObjectOrigins.Of).OfType<ClusterOrigin>().Distinct(),
+        ];
+    }
+
+    /// <summary>The clusters of the arguments and of the pipeline object.</summary>
+    public IReadOnlyList<ClusterOrigin> Origins { get; }
+
+    /// <summary>True if the pipeline object comes from a watch, which has no end to wait for.</summary>
+    public bool IsEvent { get; }
+
+    /// <summary>True if the pipeline object is a part of a cluster, such as a node, and selects only that cluster.</summary>
+    public bool SelectsOnlyItsCluster => _piped is not null && !IsCluster && !IsEvent && _fromPipeline.IsSubsetOf(ClusterParameters);
+
+    private bool IsCluster { get; }
+
+    private bool IsClusterName => _piped?.BaseObject is string && IsPiped(nameof(ClusterCmdlet.Connection));
+
+    private Dictionary<string, object> Bound => _cmdlet.MyInvocation.BoundParameters;
+
+    public bool IsPiped(string parameter) => _fromPipeline.Contains(parameter);
+
+    /// <summary>
+    /// Clears each parameter that was bound to a whole cluster, so that its default applies. If the cmdlet changes nothing, the same
+    /// applies to an operation without a node. Any other object that names nothing is an error.
+    /// </summary>
+    public void ResolveNames(bool changesNothing, bool acceptsWholeCluster)
+    {
+        foreach (var (name, value) in Bound)
+        {
+            var property = _cmdlet.GetType().GetProperty(name);
+            if (property?.GetCustomAttribute<NameFromObjectAttribute>() is not { NamesPartOfCluster: true } attribute
+                || FindUnnamed(name, value) is not { } item)
+            {
+                continue;
+            }
+
+            var hasDefault = acceptsWholeCluster
+                || property.GetCustomAttributes<ParameterAttribute>().All(p => p is { Mandatory: false, ValueFromPipeline: true });
+            if (!hasDefault || !(IsClusterName || ObjectNames.IsCluster(item) || (changesNothing && ObjectNames.IsOperation(item))))
+            {
+                throw new PgClusterException(Reason.InvalidArgument, attribute.Complaint(item))
+                {
+                    Remedy = $"specify the {attribute.Kind} with -{name}",
+                };
+            }
+
+            property.SetValue(_cmdlet, null);
+            _fromPipeline.Remove(name);
+        }
+    }
+
+    private PSObject? FindUnnamed(string parameter, object value) => (value as string[] ?? [value.ToString()!]) switch
+    {
+        [var only] when IsClusterName && IsPiped(parameter) && only.Equals(_piped!.BaseObject) => _piped,
+        var names => names.Select(NameFromObjectAttribute.Unnamed).OfType<PSObject>().FirstOrDefault(),
+    };
+
+    private static PSObject? Piped(PSCmdlet cmdlet) => PipelineObject is not null
+        ? PipelineObject.GetValue(cmdlet) as PSObject
         : throw new PgClusterException(Reason.NotSupportedHere, "the cluster of pipeline input is unknown in this version of PowerShell")
         {
             Remedy = "pass the object as an argument",

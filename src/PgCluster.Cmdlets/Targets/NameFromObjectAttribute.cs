@@ -1,35 +1,63 @@
 using System.Management.Automation;
+using System.Runtime.CompilerServices;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Lets a parameter that takes names also take objects. Each name keeps the cluster of its object.</summary>
-/// <param name="kind">What is named, such as "node". The name is the object's property of that name or, if it has none, Name.</param>
+/// <summary>Lets a parameter that takes names also take objects, and CLUSTER/NAME. Each name keeps its cluster.</summary>
+/// <param name="kind">What is named, such as "node". See <see cref="ObjectNames"/>.</param>
 [AttributeUsage(AttributeTargets.Property)]
 public sealed class NameFromObjectAttribute(string kind) : ArgumentTransformationAttribute
 {
+    // A transformation does not know its cmdlet. An object that names nothing gets a placeholder, on which CmdletInput decides.
+    private static readonly ConditionalWeakTable<string, PSObject> Placeholders = [];
+
     /// <summary>What is named.</summary>
     public string Kind { get; } = kind;
 
+    internal bool NamesPartOfCluster => Kind is "node" or "pooler" or "daemon";
+
     /// <inheritdoc/>
     public override object? Transform(EngineIntrinsics engineIntrinsics, object? inputData) =>
-        LanguagePrimitives.GetEnumerable(inputData)?.Cast<object?>().Select(NameOf).ToArray() switch
+        (LanguagePrimitives.GetEnumerable(inputData)?.Cast<object?>() ?? [inputData]).SelectMany(NamesOf).ToArray() switch
         {
-            null => NameOf(inputData),
-            [{ } only] => only,
+            [var only] => only,
             var names => names,
         };
 
-    private object? NameOf(object? item)
+    /// <summary>The object for which this name is a placeholder; null for a real name.</summary>
+    internal static PSObject? Unnamed(string name) => Placeholders.TryGetValue(name, out var item) ? item : null;
+
+    internal string Complaint(PSObject item) => $"this object of type {item.TypeNames[0]} does not name a {Kind}";
+
+    private IEnumerable<object?> NamesOf(object? item)
     {
-        // Other types, such as the matches of a regular expression, are converted to text by PowerShell.
-        if (ObjectOrigins.Unwrap(item) is not { } value || (value is not PSCustomObject && !ObjectOrigins.IsModel(value.GetType())))
+        if (ObjectOrigins.Unwrap(item) is not { } value)
         {
-            return item;
+            return [null];
         }
 
         var source = PSObject.AsPSObject(item);
-        return ObjectOrigins.Unwrap((source.Properties[Kind] ?? source.Properties["Name"])?.Value) is string { Length: > 0 } name
-            ? ObjectOrigins.NameFrom(source, name)
-            : throw new ArgumentTransformationMetadataException($"this object of type {source.TypeNames[0]} does not name a {Kind}");
+        if (value is string text && NamesPartOfCluster && text.Split('/') is [[_, ..] cluster, var name])
+        {
+            return [ObjectOrigins.NameIn(new(cluster), name)];
+        }
+
+        // Other types, such as the matches of a regular expression, are converted to text by PowerShell.
+        if (value is not PSCustomObject && ObjectNames.TypeOf(source) is null && !ObjectNames.IsCluster(source))
+        {
+            return [item];
+        }
+
+        var origin = ObjectOrigins.Of(source);
+        if (ObjectNames.Of(source, Kind) is [_, ..] names)
+        {
+            return names.Select(one => ObjectOrigins.NameIn(origin, one));
+        }
+
+        var placeholder = NamesPartOfCluster
+            ? ObjectOrigins.NameIn(origin, $"<{source.TypeNames[0]}>")
+            : throw new ArgumentTransformationMetadataException(Complaint(source));
+        Placeholders.Add(placeholder, source);
+        return [placeholder];
     }
 }

@@ -38,7 +38,13 @@ internal static class ObjectOrigins
 
         if (name is null)
         {
-            PSObject.AsPSObject(value).Properties.Add(new PSNoteProperty(Property, origin.Name));
+            PSObject.AsPSObject(value).Properties.Add(new PSNoteProperty(Property, NameIn(origin, origin.Name)));
+        }
+
+        if (record is PreflightCheck { Status: CheckStatus.Passed })
+        {
+            // Hides the default of the record, which would read as a failure in an export.
+            PSObject.AsPSObject(value).Properties.Add(new PSNoteProperty(nameof(PreflightCheck.Reason), null));
         }
 
         foreach (var nested in NestedProperties.GetOrAdd(record.GetType(), FindNested).Select(property => property.GetValue(record)))
@@ -50,11 +56,11 @@ internal static class ObjectOrigins
         }
     }
 
-    /// <summary>A new string instance that keeps the origin of the object from which the name was taken.</summary>
-    public static string NameFrom(PSObject source, string name)
+    /// <summary>A new string instance that has this origin.</summary>
+    public static string NameIn(ClusterOrigin? origin, string name)
     {
         var copy = new string(name.AsSpan());
-        if (Of(source) is { } origin)
+        if (origin is not null && copy.Length > 0)
         {
             Origins.Add(copy, origin);
         }
@@ -76,7 +82,7 @@ internal static class ObjectOrigins
     public static bool IsModel(Type type) => type.IsClass && type.Assembly == typeof(ClusterNode).Assembly;
 
     private static ClusterOrigin? FromProperties(PSObject value) =>
-        Unwrap(value.Properties[Property]?.Value) is string { Length: > 0 } name ? new(name)
+        Unwrap(value.Properties[Property]?.Value) is string { Length: > 0 } name ? Of(name) ?? new(name)
         : value.TypeNames.Any(type => type.Contains(".PgCluster.", StringComparison.Ordinal)) ? Lost
         : null;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text;
 
 namespace PgCluster.Core.Process;
 
@@ -49,6 +50,11 @@ internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arg
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
+
+            // The default on Windows is the console's code page.
+            StandardInputEncoding = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false),
+            StandardOutputEncoding = Encoding.UTF8,
+            StandardErrorEncoding = Encoding.UTF8,
         };
         if (Account?.Home is { } home)
         {

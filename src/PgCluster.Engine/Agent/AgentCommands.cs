@@ -41,6 +41,12 @@ internal abstract class AgentCommands : ICommonNodeAgent
         return await _node.Server.Queries.TerminateSessionsAsync(pids, cancellationToken);
     }
 
+    public Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken) =>
+        _node.Server.Queries.GetActivityAsync(cancellationToken);
+
+    public Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken) =>
+        _node.Server.Queries.StopActivityAsync(ids, cancel, cancellationToken);
+
     public async Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken);

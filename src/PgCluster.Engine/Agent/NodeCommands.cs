@@ -312,6 +312,37 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         return isPrimary ? _leader.StartAfterRestart() : _start.AsStandby(CancellationToken.None);
     }
 
+    public async Task StartServerAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await _node.EnterAsync(cancellationToken);
+        var isIdle = _node.Jobs.Current is null && _node.Intent.StoppedFor is null;
+        var status = await _node.Server.ProbeAsync(cancellationToken);
+        _node.ThrowIfUnmanaged(status);
+        if (isIdle && status.PostmasterPid == 0)
+        {
+            _node.Intend(i => i.Stop());
+            _node.Rejoin.ForgetFailure();
+            _node.Wake();
+        }
+    }
+
+    public async Task StopServerAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
+        await VerifyAsync(operation, cancellationToken);
+        if ((await _node.Server.ProbeAsync(cancellationToken)).Role != NodeRole.Standby || _node.Lease.IsHeld)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{Name} is no longer a standby") { Target = Name };
+        }
+
+        await _node.Jobs.CancelAsync("an operator requested a shutdown");
+        _node.Intend(i => i.Started());
+
+        // An immediate shutdown would count as a crash, after which the agent starts the server.
+        await _node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+        _node.Wake();
+    }
+
     public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) =>
         _node.Jobs.CancelForOperatorAsync(id, actor, cancellationToken);
 
@@ -393,6 +424,12 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             {
                 throw new PgClusterException(
                     Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} is no longer the leader") { Target = Name };
+            }
+
+            // The restore may have erased the promotion. The main loop starts the server only when every node has responded.
+            if (_node.Records.IsOutdated)
+            {
+                throw new PgClusterException(Reason.PlanStale, $"etcd has reverted during operation {operationId}") { Target = Name };
             }
 
             return (action, Begin(null, _node.Server.Process.StartAsync, _node.Lease.Token));

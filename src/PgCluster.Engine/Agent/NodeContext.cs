@@ -239,7 +239,7 @@ internal sealed class NodeContext : AgentContext
         LogFailure(error);
         if (error.Reason == Reason.PostgresUnavailable && error.Target == Self.Name)
         {
-            Rejoin.Fail(InOneLine(error.Message));
+            Rejoin.Fail(InOneLine(error.Message), error.Remedy);
         }
     }
 
@@ -263,6 +263,8 @@ internal sealed class NodeContext : AgentContext
         MembersRevision = _membership.Revision,
         RecordsAreOutdated = Records.IsOutdated ? true : null,
         CannotLead = Guard.Obstacle ?? _writes.Fault ?? status.SessionFault,
+        LastFailure = Rejoin.LastFailure,
+        FailureRemedy = Rejoin.Remedy,
         ReplaySeconds = _replay.SecondsLeft(status),
         IsPromised = Promises.IsPromised ? true : null,
         LeaderPosition = Promises.LeaderPosition,

@@ -99,5 +99,8 @@ internal sealed record HealthVerdict(string Node, HealthState State, int Healthy
     /// <summary>The verdict as the history shows it.</summary>
     public override string ToString() =>
         $"{Node} is {State}: {HealthyVotes} of {Votes.Count} observers report it healthy, "
-            + $"{Needed} needed ({string.Join("; ", Votes.Select(v => $"{v.Observer}: {(v.Healthy ? "healthy" : v.Evidence)}"))})";
+            + $"{Needed} needed ({string.Join("; ", Opinions)})";
+
+    private IEnumerable<string> Opinions => Votes.GroupBy(v => v.Healthy)
+        .Select(g => $"{string.Join(", ", g.Select(v => v.Observer))}: {(g.Key ? "healthy" : g.MaxBy(v => v.Fresh)!.Evidence)}");
 }

@@ -47,12 +47,12 @@ internal sealed class NativeManager : IClusterManager
                             : outlook.Evidence),
                     "run Test-PgCluster again after automatic failover is enabled", Reason.NoEligibleCandidate),
             { Winner: null } when facts.Config.Nodes.Count == 1 => new(
-                "Successor", CheckStatus.Failed, "the cluster has no standby", "add one with Add-PgClusterNode",
+                "Successor", CheckStatus.Warning, "the cluster has no standby", "add one with Add-PgClusterNode",
                 Reason.NoEligibleCandidate),
             { Winner: null } outlook => new(
                 "Successor", CheckStatus.Failed, $"an automatic failover could not promote any standby now: {outlook.Evidence}",
-                "run Invoke-PgElection -WhatIf to see why each node is not eligible", Reason.NoEligibleCandidate),
-            { Vouched: false } outlook => new("Successor", CheckStatus.Failed,
+                Remedies.ForNoCandidate(facts.View), Reason.NoEligibleCandidate),
+            { Vouched: false } outlook => new("Successor", IsAsynchronousByChoice(facts) ? CheckStatus.Warning : CheckStatus.Failed,
                 $"an automatic failover would promote {outlook.Winner} and could lose acknowledged commits: {outlook.Evidence}",
                 "configure synchronous standbys (see synchronous.mode), or start those that are down", Reason.DataLossNotAllowed),
             var outlook =>
@@ -71,4 +71,8 @@ internal sealed class NativeManager : IClusterManager
         ClusterScope cluster, Func<Task<ClusterSuspension?>> end, CancellationToken cancellationToken) => end();
 
     public ManagerStep? SuspendNodeStep(ClusterScope cluster, string node) => null;
+
+    private static bool IsAsynchronousByChoice(CheckupFacts facts) =>
+        facts.Config.Synchronous.Mode is SynchronousMode.Performance or SynchronousMode.Manual
+        && facts.View.Primary?.Postgres?.SynchronousStandbyNames is "";
 }

@@ -43,6 +43,12 @@ internal sealed class PatroniServer(NodeConfig node, IRemoteServer server, Patro
     public Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken) =>
         server.Queries.TerminateSessionsAsync(pids, cancellationToken);
 
+    public async Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken) =>
+        [.. (await server.Queries.GetActivityAsync(cancellationToken)).Where(session => !IsPatroni(session.Application))];
+
+    public Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken) =>
+        server.Queries.StopActivityAsync(ids, cancel, cancellationToken);
+
     public Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken) =>
         server.Queries.CheckpointAsync(cancellationToken);
 
@@ -72,7 +78,9 @@ internal sealed class PatroniServer(NodeConfig node, IRemoteServer server, Patro
         }
     }
 
-    private static bool IsClient(ServerSession session) => !session.Application.StartsWith("Patroni", StringComparison.Ordinal);
+    private static bool IsClient(ServerSession session) => !IsPatroni(session.Application);
+
+    private static bool IsPatroni(string application) => application.StartsWith("Patroni", StringComparison.Ordinal);
 
     private PgClusterException Refuse(string what, ManagerTask task) =>
         config.Manager.Unsupported(what, node.Name, config.Manager.HowTo(task, config.Name));

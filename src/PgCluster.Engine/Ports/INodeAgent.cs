@@ -40,6 +40,12 @@ internal interface ICommonNodeAgent
     /// <summary>Terminates these sessions, and returns how many existed.</summary>
     Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken);
 
+    /// <inheritdoc cref="IServerQueries.GetActivityAsync"/>
+    Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken);
+
+    /// <inheritdoc cref="IServerQueries.StopActivityAsync"/>
+    Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken);
+
     /// <summary>CHECKPOINT.</summary>
     Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken);
 
@@ -156,6 +162,16 @@ internal interface INodeAgent : ICommonNodeAgent
     /// failed to start.
     /// </exception>
     Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Allows the agent to start a server that is down, and returns at once. The agent's rules decide on its role, as after a restart of
+    /// the agent, so the lock need not be held.
+    /// </summary>
+    Task StartServerAsync(CancellationToken cancellationToken);
+
+    /// <summary>Shuts down a standby, which then stays down.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> if the server is not a standby.</exception>
+    Task StopServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
     /// <summary>Cancels the node's job for an operator, and returns when it has ended. The lock need not be held.</summary>
     /// <exception cref="PgClusterException">

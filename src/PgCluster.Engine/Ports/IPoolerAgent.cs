@@ -15,6 +15,9 @@ internal interface IPoolerAgent
     /// <summary>See <see cref="IPoolerConsole.ShowBusyServersAsync"/>. An older controller does not support it.</summary>
     Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken);
 
+    /// <summary>The clients that are using a server connection. An older controller does not support it.</summary>
+    Task<IReadOnlyList<LinkedClient>> GetLinkedClientsAsync(CancellationToken cancellationToken);
+
     /// <summary>Pauses it under a lease.</summary>
     /// <param name="leaseId">The token. The caller chooses it, so that the pause can be undone even if the response is lost.</param>
     /// <param name="holder">A description of the caller.</param>

@@ -21,4 +21,7 @@ internal interface IServerConfiguration
     Task<SettingsTrial> TryAsync(ManagedFiles files, CancellationToken cancellationToken);
 
     Task<StandbyLimitFacts> ReadLimitsAsync(CancellationToken cancellationToken);
+
+    /// <summary>ALTER SYSTEM RESET for a server that is down. Returns the settings that postgresql.auto.conf had.</summary>
+    Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken);
 }

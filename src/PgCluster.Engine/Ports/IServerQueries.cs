@@ -39,4 +39,11 @@ internal interface IServerQueries
 
     /// <summary>Terminates these sessions (pg_terminate_backend), and returns how many existed.</summary>
     Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken);
+
+    /// <summary>The sessions of clients, and the other processes that hold or await a contended lock.</summary>
+    Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken);
+
+    /// <summary>Terminates sessions, or cancels their statements. Returns how many were signaled.</summary>
+    /// <param name="ids">Each is a <see cref="ServerActivity.Id"/> or a <see cref="ServerActivity.SessionId"/>.</param>
+    Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken);
 }

@@ -3,7 +3,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Ports;
 
 /// <summary>
-/// An agent's part in managing the cluster's settings. No call changes the node: agents take the desired state from etcd.
+/// An agent's part in managing the cluster's settings. Agents take the desired state from etcd.
 /// </summary>
 internal interface ISettingsAgent
 {
@@ -16,4 +16,7 @@ internal interface ISettingsAgent
     /// <summary>Returns when the running server has loaded a revision without errors, and accepts a new login.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>, with the cause.</exception>
     Task<NodeConfiguration> ConfirmAsync(long revision, CancellationToken cancellationToken);
+
+    /// <inheritdoc cref="IServerConfiguration.ResetAlteredAsync"/>
+    Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken);
 }

@@ -62,6 +62,7 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
         return stopping.Count > 0 && !options.Accept.Contains(SwitchoverRisk.Definitions)
             ? new(Name, CheckStatus.Failed, $"object definitions differ between the source and the target: {List(stopping)}",
                 $"{Details}, then correct the target or use -Accept {Name}", Reason.VerificationFailed)
+            { Objects = [.. stopping.Select(d => d.ToString())] }
             : differences.Count > 0
                 ? new(
                     Name, CheckStatus.Warning, $"these differences do not stop the move: {List([.. stopping.Union(differences)])}", Details)

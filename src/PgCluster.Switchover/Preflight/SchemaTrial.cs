@@ -9,6 +9,7 @@ namespace PgCluster.Switchover;
 internal static partial class SchemaTrial
 {
     private const string Name = "SchemaRestore";
+    private const int Listed = 5;
 
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(60);
 
@@ -53,12 +54,10 @@ internal static partial class SchemaTrial
             return new(Name, CheckStatus.Passed, "a trial restore of the schema on the target succeeded and was rolled back");
         }
 
-        // Only the first line of the statement: the options of a user mapping follow on the next.
-        var (error, statement) = (Error().Matches(said).LastOrDefault(), Statement().Match(said));
-        var evidence = error is null
-            ? said.Trim()
-            : error.Groups["text"].Value + (statement.Success ? $" ({statement.Groups[1].Value.Trim()})" : "");
-        return error?.Groups["state"].Value switch
+        var errors = ErrorsIn(said).DistinctBy(error => error.Text).ToList();
+        string[] all = [.. errors.Select(error => error.Text + error.Statement).DefaultIfEmpty(said.Trim())];
+        var evidence = string.Join("; ", all.Take(Listed)) + (all.Length > Listed ? Invariant($"; and {all.Length - Listed} more") : "");
+        return errors.FirstOrDefault().State switch
         {
             PostgresErrorCodes.OutOfMemory =>
                 Untried(Name, "max_locks_per_transaction on the target is too low to restore the whole schema in one transaction"),
@@ -72,8 +71,15 @@ internal static partial class SchemaTrial
         };
 
         PreflightCheck Refused(string remedy) =>
-            new(Name, CheckStatus.Failed, $"could not restore the schema on the target: {evidence}", remedy);
+            new(Name, CheckStatus.Failed, $"could not restore the schema on the target: {evidence}", remedy) { Objects = all };
     }
+
+    /// <summary>Returns only the first line of each statement, because the password of a user mapping follows on the next.</summary>
+    private static IEnumerable<(string State, string Text, string Statement)> ErrorsIn(string said) =>
+        from part in Statement().Split(said).Chunk(2)
+        let error = Error().Matches(part[0]).LastOrDefault()
+        where error is not null && (part.Length == 2 || part[0] == said)
+        select (error.Groups["state"].Value, error.Groups["text"].Value, part is [_, var statement] ? $" ({statement.Trim()})" : "");
 
     private static PreflightCheck Untried(string name, string why) =>
         new(name, CheckStatus.Warning, $"could not check the schema in advance: {why}",

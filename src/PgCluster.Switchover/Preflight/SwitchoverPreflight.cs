@@ -31,6 +31,7 @@ internal static partial class SwitchoverPreflight
         PreflightCheck[] logical = [.. LogicalChecks(facts, options)];
         PreflightCheck[] changelog = [.. ChangelogChecks(facts, options)];
         var (engine, reasons) = Choose(options.Engine, logical, changelog);
+        PreflightCheck[] ofRows = [.. LossChecks(facts, options), .. ActivityChecks(facts, options)];
         return new(
             [
                 .. first,
@@ -42,11 +43,13 @@ internal static partial class SwitchoverPreflight
                 .. engine == SwitchoverEngine.Logical ? logical : changelog,
                 .. ContentChecks(facts, options),
                 .. DatabaseChecks(facts, options),
-                .. LossChecks(facts, options),
-                .. ActivityChecks(facts, options),
+                .. ofRows,
             ],
             engine,
-            reasons);
+            reasons)
+        {
+            RowChecks = [.. logical, .. changelog, .. ofRows],
+        };
     }
 
     /// <summary>The failed check that makes a comparison of the two databases meaningless; null when there is none.</summary>
@@ -70,7 +73,7 @@ internal static partial class SwitchoverPreflight
             return (asked, ["the engine was selected with -Engine"]);
         }
 
-        string[] against = [.. logical.Where(c => c.Status == CheckStatus.Failed).Select(c => $"{c.Name}: {c.Evidence}")];
+        string[] against = [.. logical.Where(c => c.Status == CheckStatus.Failed).Select(c => $"{c.Evidence} (check {c.Name})")];
         return against.Length == 0
             ? (SwitchoverEngine.Logical, ["versions, settings and privileges allow logical replication"])
             : changelog.Any(c => c.Status == CheckStatus.Failed)
@@ -389,7 +392,7 @@ internal static partial class SwitchoverPreflight
     private static PreflightCheck Some(string name, CheckStatus status, IReadOnlyList<string> found, string what, string remedy) =>
         found.Count == 0
             ? Pass(name, NoProblem)
-            : new(name, status, Invariant($"{what}: {List(found)}"), remedy);
+            : new(name, status, Invariant($"{what}: {List(found)}"), remedy) { Objects = found };
 
     private static string List(IReadOnlyList<string> all) =>
         string.Join(", ", all.Take(Listed)) + (all.Count > Listed ? Invariant($" and {all.Count - Listed} more") : "");
@@ -420,4 +423,10 @@ internal sealed record SwitchoverAssessment(
 {
     /// <summary>True when nothing says no.</summary>
     public bool Ready => !Checks.Any(c => c.Status == CheckStatus.Failed);
+
+    /// <summary>The checks that concern only the transfer of rows.</summary>
+    public IReadOnlyList<PreflightCheck> RowChecks { get; init; } = [];
+
+    /// <summary>False if a trial of the schema would be unsafe, or would only repeat a failed check.</summary>
+    public bool AllowsSchemaTrial => Checks.Except(RowChecks).All(c => c.Status != CheckStatus.Failed);
 }

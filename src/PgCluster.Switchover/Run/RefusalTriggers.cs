@@ -67,7 +67,8 @@ internal static class RefusalTriggers
               IF pg_catalog.current_setting('{SwitchoverSession.ApplyingSetting}', true) IS DISTINCT FROM 'on' AND NOT EXISTS (
                 SELECT FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS a
                 WHERE a.backend_type LIKE 'logical replication%') THEN
-                RAISE EXCEPTION USING ERRCODE = 'read_only_sql_transaction', MESSAGE = {TableName.Literal(message)};
+                RAISE EXCEPTION USING ERRCODE = 'read_only_sql_transaction', MESSAGE = {TableName.Literal(message)},
+                  HINT = 'If this is a restored dump, run DROP SCHEMA {CatalogReader.OwnSchema} CASCADE to allow writes.';
               END IF;
               RETURN NULL;
             END

@@ -67,7 +67,7 @@ internal sealed class SchemaArchive : IDisposable
         }
     }
 
-    /// <summary>Restores the entries in a transaction that is rolled back. Returns what psql says when it fails, or null.</summary>
+    /// <summary>Restores the entries in a transaction that is rolled back. Returns psql's errors, or null if there is none.</summary>
     /// <param name="first">Statements that the entries depend on.</param>
     internal async Task<string?> TryAsync(IEnumerable<string> first, List<SchemaEntry> entries, CancellationToken cancellationToken)
     {
@@ -79,12 +79,13 @@ internal sealed class SchemaArchive : IDisposable
         var psql = await OnTargetAsync(
             Path.Combine(Path.GetDirectoryName(Tool.Dump)!, "psql" + Path.GetExtension(Tool.Dump)),
             [
-                "--no-psqlrc", "--quiet", "--echo-errors", "--set=ON_ERROR_STOP=1", "--set=VERBOSITY=verbose", "--file=" + begin,
-                "--file=" + script, "--command=ROLLBACK"
+                "--no-psqlrc", "--quiet", "--echo-errors", "--set=ON_ERROR_ROLLBACK=on", "--set=VERBOSITY=verbose", "--file=" + begin,
+                "--file=" + script, "--command=ROLLBACK", @"--command=\echo :LAST_ERROR_SQLSTATE"
             ],
             asReplica: false, cancellationToken).ConfigureAwait(false);
-        var (code, _, error) = await ProgramRunner.RunAsync(psql, Timeout.InfiniteTimeSpan, _time, cancellationToken).ConfigureAwait(false);
-        return code == 0 ? null : error;
+        var (code, output, error) =
+            await ProgramRunner.RunAsync(psql, Timeout.InfiniteTimeSpan, _time, cancellationToken).ConfigureAwait(false);
+        return code == 0 && output.TrimEnd().EndsWith(PostgresErrorCodes.SuccessfulCompletion, StringComparison.Ordinal) ? null : error;
     }
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);

@@ -8,6 +8,7 @@ using PgCluster.Agent.Hosting;
 using PgCluster.Client;
 using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
+using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Access;
@@ -63,6 +64,27 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
             return (await Assert.ThrowsAsync<PgClusterException>(() => agent.ReplaceClusterAsync(new("id", "/lock", 1), "none", Token)))
                 .Reason;
         }
+    }
+
+    [Fact]
+    public async Task A_reader_sees_sessions_without_their_queries_and_cannot_stop_them()
+    {
+        var node = await lab.StandbyAsync();
+        var sleeping = lab.SqlAsync(node, "SELECT pg_sleep(60)::text || 'secret'");
+        using var reader = PeersOf(lab.People.Reader);
+        using var dba = PeersOf(lab.People.Client);
+        ServerActivity? session = null;
+        await Poll.UntilAsync("the operator sees the query", async () => (session = (await dba.Node(node).GetActivityAsync(Token))
+            .FirstOrDefault(s => s.Query?.Contains("secret", StringComparison.Ordinal) == true)) is { WaitEvent: "Timeout:PgSleep" });
+
+        Assert.Null(Assert.Single(await reader.Node(node).GetActivityAsync(Token), s => s.Id == session!.Id).Query);
+        var refusal = await Assert.ThrowsAsync<PgClusterException>(() => reader.Node(node).StopActivityAsync([session!.Id], true, Token));
+        Assert.Equal(Reason.NotPermitted, refusal.Reason);
+        Assert.Equal(1, await dba.Node(node).StopActivityAsync([session!.Id], cancel: true, Token));
+        await Assert.ThrowsAsync<Npgsql.PostgresException>(() => sleeping);
+
+        Adapters.Peers.GrpcClusterPeers PeersOf(GrpcTlsOptions who) =>
+            new(lab.Config with { Tls = lab.Config.Tls with { CertFile = who.CertFile!, KeyFile = who.KeyFile! } }, TimeProvider.System);
     }
 
     [Fact]

@@ -125,6 +125,17 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
             OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken) =>
             inner.RejoinAsync(operation, upstream, order, cancellationToken);
 
+        public Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken) =>
+            inner.GetActivityAsync(cancellationToken);
+
+        public Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken) =>
+            inner.StopActivityAsync(ids, cancel, cancellationToken);
+
+        public Task StartServerAsync(CancellationToken cancellationToken) => inner.StartServerAsync(cancellationToken);
+
+        public Task StopServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
+            inner.StopServerAsync(operation, cancellationToken);
+
         public Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
             inner.RestartServerAsync(operation, cancellationToken);
 
@@ -141,6 +152,9 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
     private sealed class Keeper(IPoolerAgent inner, FaultyPeers faults) : IPoolerAgent
     {
         public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => inner.GetAsync(cancellationToken);
+
+        public Task<IReadOnlyList<LinkedClient>> GetLinkedClientsAsync(CancellationToken cancellationToken) =>
+            inner.GetLinkedClientsAsync(cancellationToken);
 
         public Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken) =>
             inner.GetBusyServersAsync(cancellationToken);

@@ -20,6 +20,7 @@ public sealed class TestCertificates : IDisposable
         Issue(authority, "server", "pg01", hosts);
         Issue(authority, "client", "client", []);
         Issue(authority, "scraper", "scraper", []);
+        Issue(authority, "reader", "reader", []);
     }
 
     /// <summary>What a client of this authority connects with.</summary>
@@ -27,6 +28,8 @@ public sealed class TestCertificates : IDisposable
 
     /// <summary>What a client that only reads connects with: another name of the same authority.</summary>
     internal GrpcTlsOptions Scraper => new(CaFile, PathOf("scraper.crt"), PathOf("scraper.key"));
+
+    internal GrpcTlsOptions Reader => new(CaFile, PathOf("reader.crt"), PathOf("reader.key"));
 
     /// <summary>What a server of this authority listens with: that of a node.</summary>
     internal GrpcTlsOptions Server => new(CaFile, PathOf("server.crt"), PathOf("server.key"));

@@ -119,7 +119,7 @@ public sealed class SchemaChangeTests(PublishingServers servers) : IClassFixture
 
         await move.OnTargetAsync($"{Notes}; {Extra}; UPDATE orders SET extra = 1");
         var refusal = await Assert.ThrowsAsync<PgClusterException>(() => move.RunAsync(rollback: true));
-        Assert.Matches("WayBackTables: [^:]*: public.notes[^,].*WayBackSchema.*public.orders.extra", refusal.Message);
+        Assert.Matches(": public.notes .check WayBackTables.*public.orders.extra.*WayBackSchema", refusal.Message);
 
         await move.OnTargetAsync("DROP TABLE notes");
         await move.OnSourceAsync(Extra);

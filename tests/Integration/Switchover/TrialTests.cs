@@ -140,4 +140,20 @@ public sealed class TrialTests(PublishingServers servers)
         await move.SucceedAsync();
         await move.AssertEqualAsync();
     }
+
+    [Fact]
+    public async Task One_check_returns_every_obstacle_as_data()
+    {
+        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, string.Concat(
+        [
+            .. Enumerable.Range(0, 12).Select(i => $"CREATE TABLE log{i} (doc json);"),
+            .. Enumerable.Range(0, 2).Select(i => $"CREATE VIEW self{i} AS SELECT 1 a; CREATE OR REPLACE VIEW self{i} AS TABLE self{i};"),
+        ]));
+
+        var checks = await move.CheckAsync();
+
+        Assert.Equal(12, checks["LogicalEquality"].Objects.Count);
+        Assert.Equal(CheckStatus.Failed, checks["SchemaRestore"].Status);
+        Assert.Matches("self0.*self1", string.Join(' ', checks["SchemaRestore"].Objects));
+    }
 }

@@ -22,6 +22,7 @@ internal static class OperationSteps
             MovesPrimary = true,
         },
         new("drain of the node", DrainAsync) { MovesPrimary = true },
+        new("stop and start of the node", StopAndStartAsync) { MovesPrimary = true },
         new("maintenance mode", SuspendClusterAsync),
         new("setting with a reload", s => ChangeAsync(s, SettingsLab.Set(("work_mem", s.Lab.WorkMem = $"{5 + s.Number}MB")))),
         new("setting with a restart", AlternateMaxConnectionsAsync) { MovesPrimary = true },
@@ -48,6 +49,13 @@ internal static class OperationSteps
 
     private static async Task RunAsync<T>(Task<T> planned)
         where T : IOperation => await BackupLab.SucceedAsync(await planned);
+
+    private static async Task StopAndStartAsync(Scene s)
+    {
+        var stop = new NodeSuspensionRequest { Node = s.Node, Drain = true, DrainTimeout = TimeSpan.Zero, ShutDown = true, Force = true };
+        await RunAsync(s.Lab.Cluster.PrepareAsync(stop, Token));
+        await RunAsync(s.Lab.Cluster.PrepareAsync(new StartRequest([s.Node], BackupLab.Patience, "", Actor), Token));
+    }
 
     private static FailoverRequest FailoverOf(Scene s) => new() { Target = s.Standby };
 

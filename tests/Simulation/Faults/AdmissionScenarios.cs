@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Oracles;
@@ -18,6 +19,9 @@ internal static class AdmissionScenarios
         new(Manual, new("forced-failover-beside-an-unguarded-primary", scene => ForceAsync(scene, []))),
         new(Manual, new("forced-failover-to-a-standby-that-is-cut-off", scene => ForceAsync(scene, [scene.Cluster["pg2"]]))),
         new(ClusterSetup.Shipped(2), new("forced-failover-to-the-last-leader", RevertNewPrimaryAsync) { DestroysState = true }),
+        new(
+            Manual with { Config = Manual.Config with { Nodes = [.. Manual.Config.Nodes.Select(BarThird)] } },
+            new("forced-failover-behind-a-no-failover-standby", LoseSuccessorAsync) { DestroysState = true }),
         new(Shipped, new("etcd-restored-with-a-revision-bump", BumpAsync)),
         new(Shipped.With("pg1", Lengthen), Catalogue.Named("cut-from-etcd") with { Name = "leader-with-a-longer-lease" }),
         new(
@@ -31,6 +35,8 @@ internal static class AdmissionScenarios
         new(Shipped.With("pg2", Asynchronous), new("failover-to-a-node-with-another-file", ChangePolicyAsync)),
         new(ClusterSetup.Shipped(2), new("ignored-list-takes-effect-later", IgnoreListAsync)),
         new(ClusterSetup.Shipped(2), new("restore-of-etcd-revives-a-stalled-leader", ReviveLeaderAsync) { DestroysState = true }),
+        new(Shipped, new("primary-stopped-and-started", StopAndStartAsync)),
+        new(Manual, new("restore-of-etcd-erases-a-promotion", ErasePromotionAsync) { DestroysState = true }),
         new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
         new(Shipped, new("disk-lost-in-maintenance-mode", LoseDiskInMaintenanceAsync) { DestroysState = true }),
     ];
@@ -70,6 +76,68 @@ internal static class AdmissionScenarios
             await scene.WaitAsync(Seconds(5), Seconds(6));
             await HostFaults.WhileOffAsync(next, () => Task.FromResult(next.Server.Disk.Files = old));
         });
+    }
+
+    private static NodeConfig BarThird(NodeConfig node) => node with { NoFailover = node.Name == "pg3" };
+
+    /// <summary>Only the third node follows the new primary to its timeline.</summary>
+    private static async Task LoseSuccessorAsync(Scene scene)
+    {
+        var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" });
+        while (!failover.IsCompleted && (scene.Cluster["pg3"].Server.Files.Wal.Timeline == 1 || scene.Victim.Server.Postmaster is null))
+        {
+            await scene.WaitAsync(Ms(1), Ms(2));
+        }
+
+        await (scene with { Victim = scene.Cluster["pg2"] }).WhileAsync("disk-lost", () => failover);
+    }
+
+    private static async Task StopAndStartAsync(Scene scene)
+    {
+        await scene.Cluster.Operator.SuspendAsync(new() { Node = scene.Victim.Name, Drain = true, ShutDown = true });
+        await scene.Victim.ReloadAgentAsync();
+        await scene.WaitAsync(Seconds(20), Seconds(30));
+        if (scene.Victim.Server.Postmaster is not null)
+        {
+            scene.World.Fail("a server that the operator stopped is running");
+        }
+
+        await scene.Cluster.Operator.RunAsync(async (scope, _) =>
+        {
+            var start = new StartOperation(scope, new([scene.Victim.Name], Seconds(60), "", "dba"));
+            await start.PlanAsync(default);
+            return (await start.RunAsync(null, default)).Outcome;
+        });
+        if (scene.Victim.Server.Postmaster is null)
+        {
+            scene.World.Fail("a server that the operator started is down");
+        }
+    }
+
+    /// <summary>The old primary must not resolve the failover by starting again beside its successor.</summary>
+    private static async Task ErasePromotionAsync(Scene scene)
+    {
+        var (cluster, next) = (scene.Cluster, scene.Cluster["pg2"]);
+        var failover = cluster.Operator.FailOverAsync(new() { Target = next.Name });
+        await UntilAsync(() => cluster.Records.Decision is { State: DecisionState.Running });
+        var restore = cluster.Etcd.TakeSnapshot();
+        await UntilAsync(() => next.Server.AcceptsWrites);
+        await NetworkFaults.CutOffAsync(scene with { Victim = next, HoldAsync = RestoreAsync }, [cluster.Etcd.Host]);
+        await failover;
+
+        async Task RestoreAsync()
+        {
+            await Regression.RestoreAsync(scene, restore);
+            await scene.WaitAsync(Seconds(40), Seconds(41));
+        }
+
+        async Task UntilAsync(Func<bool> condition)
+        {
+            while (!condition() && !failover.IsCompleted)
+            {
+                await scene.WaitAsync(Ms(1), Ms(2));
+            }
+        }
     }
 
     private static Task BumpAsync(Scene scene)

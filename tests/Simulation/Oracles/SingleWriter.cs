@@ -11,9 +11,10 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
 {
     private readonly Node[] _nodes = [.. cluster.Nodes];
 
-    // The servers without an armed watchdog for which a forced failover has waived the proof that they have stopped.
+    // The servers without an armed watchdog that an operator has declared stopped, with a forced failover or a restore.
     private readonly HashSet<Postmaster?> _waived = [];
     private OperationDecision? _decision;
+    private RestoreRecord? _restore;
 
     public void Verify()
     {
@@ -49,6 +50,12 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
 
     private void NoteWaiver()
     {
+        if (!ReferenceEquals(_restore, cluster.Records.Restore) && (_restore = cluster.Records.Restore) is not null
+            && cluster.Records.Leader is null && cluster.LastLeader is { MayStillRun: true } unreachable)
+        {
+            _waived.Add(cluster[unreachable.Node].Server.Postmaster);
+        }
+
         if (!ReferenceEquals(_decision, cluster.Records.Decision)
             && (_decision = cluster.Records.Decision) is { State: DecisionState.Promoted, Id: var id }
             && cluster.Operator.Forced.ContainsKey(id) && cluster.Records.Predecessor is ({ MayStillRun: true } old, _))

@@ -24,6 +24,9 @@ internal sealed class SimulatedKeeper : IPoolerAgent
 
     public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
 
+    public Task<IReadOnlyList<LinkedClient>> GetLinkedClientsAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<LinkedClient>>([]);
+
     public Task<IReadOnlyList<BusyServer>> GetBusyServersAsync(CancellationToken cancellationToken) =>
         _console.ShowBusyServersAsync(cancellationToken);
 

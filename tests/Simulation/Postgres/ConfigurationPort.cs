@@ -36,6 +36,9 @@ internal sealed class ConfigurationPort(ServerAccess access) : IServerConfigurat
             : new(Error: null) { Settings = Describe(tried, tried.SharedBuffers) };
     }
 
+    public Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<string>>([]);
+
     public Task<StandbyLimitFacts> ReadLimitsAsync(CancellationToken cancellationToken) =>
         Task.FromResult(new StandbyLimitFacts(new Dictionary<string, long>(), new Dictionary<string, long>(), AreRaised: false));
 

@@ -46,6 +46,12 @@ internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplic
     public Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
         AnswerAsync<IReadOnlyList<PauseBlocker>>([], cancellationToken);
 
+    public Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken) =>
+        AnswerAsync<IReadOnlyList<ServerActivity>>([], cancellationToken);
+
+    public Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken) =>
+        AnswerAsync(0, cancellationToken);
+
     public Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
         AnswerAsync<IReadOnlyList<ClientSession>>([], cancellationToken);
 

@@ -17,6 +17,7 @@ public sealed partial class CommandTreeTests
         "health", "quorum", "durability", "election", "history", "logs", "roles plan", "switchover status", "switchover compare",
         "switchover log", "config show", "playground list", "completion", "attach", "settings get", "settings export",
         "settings compare", "access list", "backups list", "backups ranges", "backups test", "lost-writes", "schedule list",
+        "activity list",
     ];
 
     [Fact]

@@ -48,8 +48,8 @@ public sealed class CheckupTests
         Assert.True(Checkup.IsSound(checks));
         Assert.Equal(
             [
-                "StoreQuorum", "AgentAnswers", "AgentConfiguration", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded",
-                "StandbyStreams", "SlotRetention",
+                "StoreQuorum", "AgentAnswers", "AgentConfiguration", "ServerRuns", "OnePrimary", "PublishedPrimary", "OneLeader",
+                "LeaderGuarded", "StandbyStreams", "SlotRetention",
                 "CommitDurability", "DataLossBound", "Consensus", "Clock", "NotSuspended",
                 "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry",
                 "ConfigurationFiles", "ReplicationConnection", "DiskSpace", "ServerCanStart",

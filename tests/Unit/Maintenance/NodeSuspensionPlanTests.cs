@@ -97,7 +97,8 @@ public sealed class NodeSuspensionPlanTests
         Assert.True(may == refusal is null, $"{what}: {refusal?.Message}");
         if (!may)
         {
-            Assert.Equal((Reason.NodeNeeded, "PolicyHolds"), (refusal!.Reason, refusal.Message.Split(':')[0]));
+            Assert.Equal(Reason.NodeNeeded, refusal!.Reason);
+            Assert.Matches(@"^commits need .* \(check PolicyHolds\)", refusal.Message);
             Assert.Contains("-Force", refusal.Message, StringComparison.Ordinal);
             var forced = Assess(view, request with { Force = true }, mode, standbys);
             Assert.Null(forced.Refusal);

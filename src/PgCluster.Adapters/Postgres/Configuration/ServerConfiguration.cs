@@ -71,6 +71,9 @@ internal sealed class ServerConfiguration(
     public Task<SettingsTrial> TryAsync(ManagedFiles files, CancellationToken cancellationToken) =>
         new ConfigurationTrial(server, settings, files).RunAsync(cancellationToken);
 
+    public Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken) =>
+        settings.ResetAlteredAsync(names, dryRun, cancellationToken);
+
     public async Task<StandbyLimitFacts> ReadLimitsAsync(CancellationToken cancellationToken)
     {
         var (needed, configured) = await settings.ReadLimitsAsync(cancellationToken);

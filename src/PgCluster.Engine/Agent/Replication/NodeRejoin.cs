@@ -120,7 +120,7 @@ internal sealed class NodeRejoin(NodeContext node)
             catch (PgClusterException e)
             {
                 _baseBackupFailedAt = serves ? node.Time.GetTimestamp() : _baseBackupFailedAt;
-                node.Rejoin.Fail(NodeContext.InOneLine(e.Message));
+                node.Rejoin.Fail(NodeContext.InOneLine(e.Message), e.Remedy);
                 NodeLog.RejoinFailed(
                     node.Logger, leader.Name, plan.Method, _pause.Fail(term, plan.Method != RejoinMethod.Follow).TotalSeconds);
                 throw;

@@ -8,6 +8,8 @@ internal sealed class RejoinState(TimeProvider time)
     /// <summary>Why the last attempt to start or rejoin the server failed; null if none has failed since the server last ran.</summary>
     public string? LastFailure { get; private set; }
 
+    public string? Remedy { get => LastFailure is null ? null : field; private set; }
+
     /// <summary>
     /// True if the server has written WAL after its data directory reverted to an older state. Only a base backup can repair it.
     /// </summary>
@@ -28,7 +30,9 @@ internal sealed class RejoinState(TimeProvider time)
         LastFailure = status.State == NodeState.Running ? null : LastFailure;
     }
 
-    public void Fail(string why) => LastFailure = why;
+    public void Fail(string why, string? remedy = null) => (LastFailure, Remedy) = (why, remedy);
+
+    public void ForgetFailure() => LastFailure = null;
 
     public void NoteRewrittenWal() => HasRewrittenWal = true;
 

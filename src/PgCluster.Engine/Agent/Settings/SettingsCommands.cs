@@ -49,6 +49,15 @@ internal sealed class SettingsCommands(NodeContext node) : ISettingsAgent
         }
     }
 
+    public Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken)
+    {
+        node.ThrowIfUnmanaged(node.Status);
+        SettingPolicy.ThrowIfRefused(names);
+        return node.Status?.State is NodeState.Running or NodeState.NotStreaming || node.Jobs.Current?.Info.OnlyStarts() == false
+            ? throw new PgClusterException(Reason.PlanStale, $"PostgreSQL on {node.Self.Name} is running, or is being repaired")
+            : node.Server.Configuration.ResetAlteredAsync(names, dryRun, cancellationToken);
+    }
+
     private async Task UntilWrittenAsync(long revision, CancellationToken cancellationToken)
     {
         var began = node.Time.GetTimestamp();

@@ -55,6 +55,11 @@ internal static class RestoreChecks
                 : node.Name == view.Leader?.Node
                     ? new("RestoreAgents", CheckStatus.Failed, $"the agent of the leader {node.Name} does not respond",
                         "start it, or wait for the failover", Reason.AgentUnreachable)
+                : node.Name == view.LastLeader?.Node && view.LastLeader.MayStillRun
+                    ? new("RestoreAgents",
+                        view.PublishedPrimaryAnswers || view.LastLeaderWitnesses.Count > 0 ? CheckStatus.Failed : CheckStatus.Warning,
+                        $"the agent of {node.Name} does not respond, and its watchdog was disarmed, so it may remain a second primary",
+                        $"make sure that PostgreSQL on {node.Name} is stopped, or power off its host", Reason.OldPrimaryStillRunning)
                 : new("RestoreAgents", CheckStatus.Warning, $"the agent of {node.Name} does not respond, so it cannot stop its server now",
                     "verify that no client uses that server; the node is reinitialized when its agent returns");
         }

@@ -12,7 +12,7 @@ internal static class AgentCheckup
     [
         .. view.Policy is { } policy ? Policies(view, policy) : [],
         .. InspectionChecks.Judge(File, view.Nodes, FileOf, names => $"the configuration files of the agents of {names} are valid"),
-        .. view.Nodes.SelectMany(FaultsOf),
+        .. view.Nodes.SelectMany(node => FaultsOf(node).Select(fault => fault with { Node = node.Name })),
     ];
 
     private static IEnumerable<PreflightCheck> Policies(ClusterView view, IReadOnlyDictionary<string, string> policy) => view.Nodes

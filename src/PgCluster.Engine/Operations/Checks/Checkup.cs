@@ -33,6 +33,7 @@ internal static class Checkup
         .. Store(facts.View.Store),
         .. Agents(facts.View),
         .. AgentCheckup.Run(facts.View),
+        .. ServerCheckup.Run(facts.View),
         .. Primary(facts),
         .. ArchiveChecks.Run(facts.View, facts.Config.Failover),
         .. Standbys(facts.View),
@@ -139,7 +140,8 @@ internal static class Checkup
         {
             yield return new(
                 "AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not respond: {node.Node.Evidence}",
-                $"check that {node.Name} is up, and start pgcluster supervise on it", Reason.AgentUnreachable);
+                $"check that {node.Name} is up, and run systemctl start pgcluster-supervise on it", Reason.AgentUnreachable)
+            { Node = node.Name };
         }
     }
 
@@ -152,9 +154,7 @@ internal static class Checkup
             [var only] => new(
                 "OnePrimary", CheckStatus.Passed,
                 string.Create(CultureInfo.InvariantCulture, $"{only} runs as the primary on timeline {view.Primary!.Node.Timeline}")),
-            [] => new("OnePrimary", CheckStatus.Failed, view.NoPrimaryEvidence,
-                $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted, and Get-PgClusterHistory for recent events",
-                Reason.NoPrimary),
+            [] => new("OnePrimary", CheckStatus.Failed, view.NoPrimaryEvidence, Remedies.ForNoPrimary(facts), Reason.NoPrimary),
             _ => new(
                 "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} run as primaries",
                 "stop PostgreSQL on the node that is not the leader",
@@ -180,8 +180,7 @@ internal static class Checkup
         yield return facts.Leader switch
         {
             null => new(
-                "OneLeader", CheckStatus.Failed, "no node holds the leader lease", "run Invoke-PgElection -WhatIf to see the candidates",
-                Reason.NoPrimary),
+                "OneLeader", CheckStatus.Failed, "no node holds the leader lease", Remedies.ForNoPrimary(facts), Reason.NoPrimary),
             var leader when leader.Node == view.Primary?.Name => new("OneLeader", CheckStatus.Passed, $"{leader.Node} is the leader"),
             var leader => new(
                 "OneLeader", CheckStatus.Failed, $"{leader.Node} is the leader, but {view.Primary?.Name ?? "no node"} runs as the primary",
@@ -207,7 +206,7 @@ internal static class Checkup
         foreach (var node in view.Nodes.Where(n => n.Answers && n.Name != primary?.Name))
         {
             var status = node.Node;
-            yield return (status.State, status.Role) switch
+            PreflightCheck streams = (status.State, status.Role) switch
             {
                 _ when node.IsAhead => new("StandbyStreams", CheckStatus.Failed,
                     $"{node.Name} has WAL up to {status.Lsn}, but the primary has written only up to {primary?.Node.Lsn} on the "
@@ -240,9 +239,9 @@ internal static class Checkup
                     "check max_connections, pg_hba.conf and postgres.password_file", Reason.PostgresUnavailable),
                 _ => new(
                     "StandbyStreams", CheckStatus.Failed, $"{node.Name} is {status.State}: {status.Evidence}",
-                    "the agent repairs this automatically; if that takes more than a minute, check the agent log and the server log",
-                    Reason.PostgresUnavailable),
+                    Remedies.ForNode(view, node), Reason.PostgresUnavailable),
             };
+            yield return streams with { Node = node.Name };
         }
 
         foreach (var check in TopologyCheckup.Run(view).Concat(SlotCheckup.Run(view)))
@@ -296,7 +295,8 @@ internal static class Checkup
         foreach (var verdict in sick)
         {
             yield return new(
-                "Consensus", CheckStatus.Failed, verdict.ToString(), $"run Get-PgNodeHealth {verdict.Node}", Reason.PostgresUnavailable);
+                "Consensus", CheckStatus.Failed, verdict.ToString(), $"run Get-PgNodeHealth {verdict.Node}", Reason.PostgresUnavailable)
+            { Node = verdict.Node };
         }
 
         if (consensus.HasQuorum && sick.Length == 0)
@@ -346,7 +346,8 @@ internal static class Checkup
         {
             yield return new(
                 "NodeInService", CheckStatus.Warning, $"{node.Name} is {node.Node.Suspended}",
-                $"run Resume-PgClusterNode {node.Name} to return it to service");
+                $"run Resume-PgClusterNode {node.Name} to return it to service")
+            { Node = node.Name };
         }
     }
 

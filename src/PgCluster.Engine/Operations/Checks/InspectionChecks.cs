@@ -98,7 +98,7 @@ internal static class InspectionChecks
     {
         var running = nodes.Where(n => n.AcceptsConnections).ToArray();
         var checks = running.SelectMany(n => n.Inspection is { } inspection
-            ? problems(n.Name, inspection)
+            ? problems(n.Name, inspection).Select(problem => problem with { Node = n.Name })
             : [new(name, CheckStatus.Warning, $"{n.Name} was not checked: {n.InspectionError ?? "its agent was not asked"}", AskAgain)])
             .ToList();
         return checks.Count > 0 || running.Length == 0

@@ -49,7 +49,7 @@ internal static class NextStartChecks
         string name, IReadOnlyList<(string Name, T Facts)> nodes, Func<string, T, IEnumerable<PreflightCheck>> problems,
         Func<string, string> passed)
     {
-        var checks = nodes.SelectMany(n => problems(n.Name, n.Facts)).ToList();
+        var checks = nodes.SelectMany(n => problems(n.Name, n.Facts).Select(problem => problem with { Node = n.Name })).ToList();
         return checks.Count > 0 || nodes.Count == 0
             ? checks
             : [new(name, CheckStatus.Passed, passed(string.Join(", ", nodes.Select(n => n.Name))))];

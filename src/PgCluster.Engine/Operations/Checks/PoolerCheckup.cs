@@ -65,7 +65,8 @@ internal static class PoolerCheckup
         foreach (var pooler in known.Where(p => p is { State: PoolerState.Paused, Lease: null }))
         {
             yield return new(
-                "PoolerActive", CheckStatus.Warning, $"pooler {pooler.Name} is paused, and its clients are waiting: {pooler.Evidence}",
+                "PoolerActive", pooler.ClientsWaiting > 0 ? CheckStatus.Failed : CheckStatus.Warning,
+                $"pooler {pooler.Name} is paused, and its clients are waiting: {pooler.Evidence}",
                 $"run Resume-PgPooler {pooler.Name} unless the pause is still needed");
         }
 

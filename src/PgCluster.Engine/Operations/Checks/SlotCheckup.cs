@@ -58,7 +58,8 @@ internal static class SlotCheckup
             : new(
                 "SlotHorizon", CheckStatus.Warning, $"replication slots keep VACUUM from removing rows: {FailoverSideEffects.Listed(old)}",
                 "for an active slot, finish the old transaction on its standby or let its consumer catch up; for an idle slot, start "
-                    + "its node or consumer, or drop the slot, which also releases its WAL");
+                    + "its node or consumer, or drop the slot, which also releases its WAL")
+                { Objects = [.. old] };
 
         static string Describe((string Node, ReplicationSlot Slot) h) => string.Create(
             CultureInfo.InvariantCulture,

@@ -27,7 +27,8 @@ internal static class FailoverSideEffects
         {
             yield return new("BaseBackups", CheckStatus.Warning,
                 $"the failover aborts the base backups that are running on {primary.Name}: {Listed(backups)}",
-                "wait until they have finished, or start them again after the failover");
+                "wait until they have finished, or start them again after the failover")
+            { Objects = [.. backups] };
         }
 
         if (view.Nodes.FirstOrDefault(n => n.Name == target) is { } next && Collations(next) is { } check)
@@ -53,13 +54,15 @@ internal static class FailoverSideEffects
         {
             yield return new(Name, CheckStatus.Warning,
                 $"these unlogged tables exist only on {primary} and will be empty after the failover: {Listed(tables.Names)}",
-                "save their rows elsewhere, or run ALTER TABLE … SET LOGGED, which rewrites the table");
+                "save their rows elsewhere, or run ALTER TABLE … SET LOGGED, which rewrites the table")
+            { Objects = [.. tables.Names] };
         }
 
         if (tables.Unread.Count > 0)
         {
             yield return new(Name, CheckStatus.Warning, $"unlogged tables were not checked in {Listed(tables.Unread)}",
-                "try again, or search pg_class for relpersistence = 'u'; a failover empties those tables");
+                "try again, or search pg_class for relpersistence = 'u'; a failover empties those tables")
+            { Objects = [.. tables.Unread] };
         }
         else if (tables.Names.Count == 0)
         {
@@ -75,6 +78,7 @@ internal static class FailoverSideEffects
             "use the same operating system release on all nodes; after changing it, run REINDEX on the primary, then "
                 + "ALTER DATABASE … REFRESH COLLATION VERSION",
             Reason.TargetNotEligible)
+        { Objects = [.. databases] }
         : null;
 
     internal static string Listed(IReadOnlyCollection<string> names) => string.Join(", ", names.Take(MaxListed))

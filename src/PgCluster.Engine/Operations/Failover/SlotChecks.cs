@@ -45,7 +45,8 @@ internal static class SlotChecks
     internal static PreflightCheck Undeclared(string primary, IReadOnlyCollection<string> slots) =>
         new("UndeclaredSlots", CheckStatus.Warning,
             $"these physical slots on {primary} are not declared and would be lost in a failover: {FailoverSideEffects.Listed(slots)}",
-            "add them to rejoin.external_slots on every node, or drop them if they are unused");
+            "add them to rejoin.external_slots on every node, or drop them if they are unused")
+        { Objects = [.. slots] };
 
     /// <summary>Checks that a standby has a usable copy of every declared slot.</summary>
     /// <param name="lost">See <see cref="ExternalSlots.LostWith"/>.</param>
@@ -54,7 +55,8 @@ internal static class SlotChecks
         : new("ExternalSlots", CheckStatus.Failed,
             $"{standby} does not retain all WAL that the consumers of these slots need: {FailoverSideEffects.Listed(lost)}",
             $"let the consumers catch up, and check rejoin.external_slots and max_replication_slots on {standby}; "
-                + $"-Force accepts a gap in their WAL");
+                + $"-Force accepts a gap in their WAL")
+            { Objects = [.. lost] };
 
     private static PreflightCheck Slots(NodeObservation primary, NodeObservation? next, FailoverRequest request)
     {
@@ -71,6 +73,7 @@ internal static class SlotChecks
                 : string.Create(
                     CultureInfo.InvariantCulture,
                     $"drop the slots, or use -Force and resynchronize their consumers afterwards; "
-                        + $"standbys synchronize logical slots only in PostgreSQL {LogicalSlots.FirstVersion} and later"));
+                        + $"standbys synchronize logical slots only in PostgreSQL {LogicalSlots.FirstVersion} and later"))
+        { Objects = [.. lost] };
     }
 }

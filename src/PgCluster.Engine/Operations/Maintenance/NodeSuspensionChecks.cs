@@ -25,7 +25,8 @@ internal static class NodeSuspensionChecks
             CommonChecks.NodeKnown(view, request.Node),
             .. node is null ? [] : Checks(view, request, config, node, primary),
         ];
-        return view.Judged(request.HandsOver ? OperationKinds.Handover : OperationKinds.SuspendNode, checks) with
+        var kind = request.ShutDown ? OperationKinds.StopNode : request.HandsOver ? OperationKinds.Handover : OperationKinds.SuspendNode;
+        return view.Judged(kind, checks) with
         {
             Node = request.Node, To = failover?.To, Candidates = failover?.Candidates ?? [], Blockers = failover?.Blockers ?? [],
         };
@@ -44,7 +45,17 @@ internal static class NodeSuspensionChecks
     private static IEnumerable<PreflightCheck> Checks(
         ClusterView view, NodeSuspensionRequest request, ClusterConfig config, NodeObservation node, string? primary)
     {
-        if (request.Drain && node.Postgres is null)
+        if (request.ShutDown && node is { Node.State: NodeState.Crashed } or { Postgres.PostmasterPid: 0, Report.LastFailure: not null })
+        {
+            yield return new("Runs", CheckStatus.Failed, $"PostgreSQL on {node.Name} has failed, and its agent may start it at any time",
+                $"run systemctl stop pgcluster-supervise on {node.Name}", Reason.PostgresUnavailable);
+        }
+
+        if (request.ShutDown)
+        {
+            yield return StartOperation.AgentCheck(node);
+        }
+        else if (request.Drain && node.Postgres is null)
         {
             yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not respond: {node.Node.Evidence}",
                 "start the agent, or omit -Drain; only the agent can list the sessions", Reason.AgentUnreachable);

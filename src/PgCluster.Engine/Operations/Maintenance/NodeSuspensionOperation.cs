@@ -33,7 +33,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
 
     public OperationPlan Decide(ClusterView view) => CreatePlan(NodeSuspensionChecks.Assess(view, request, Config), () =>
     {
-        if (request.HandsOver && view.Nodes.Count == 1)
+        var server = view.Nodes.First(n => n.Name == request.Node);
+        if ((request.HandsOver && view.Nodes.Count == 1) || (request.ShutDown && server.Postgres is { PostmasterPid: 0 }))
         {
             return;
         }
@@ -64,12 +65,21 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                 Guarded(WaitUntilUnneededAsync));
         }
 
-        if (request.Drain)
+        if (request.Drain && (server.AcceptsConnections || !request.ShutDown))
         {
             Step("drain", string.Create(
                 CultureInfo.InvariantCulture,
                 $"wait up to {request.DrainTimeout.TotalSeconds:0.###} s until no client session is left on {node}"),
                 [node], request.DrainTimeout + Options.HealthCheckTimeout, Guarded(DrainAsync));
+        }
+
+        if (request.ShutDown)
+        {
+            Step("shutdown", $"shut down PostgreSQL on {node}", [node], CheckpointTimeout, Guarded(async ct =>
+            {
+                await Peers.Node(node).StopServerAsync(Token, ct);
+                return "PostgreSQL is stopped";
+            }));
         }
 
         if (Cluster.Manager.SuspendNodeStep(Cluster, node) is { } last)
@@ -123,6 +133,11 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         }
 
         _before = (await NodeSuspensions.ReadAsync(Store, cancellationToken)).GetValueOrDefault(request.Node);
+        if (request.ShutDown && _before is not null)
+        {
+            return (Details = _before).ToString();
+        }
+
         var since = Time.GetUtcNow();
         var suspension = new NodeSuspension
         {
@@ -133,6 +148,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             Since = since,
             Until = since + request.Length,
             HandsOver = request.HandsOver,
+            EndsAtStart = request.ShutDown,
         };
         await NodeSuspensions.PutAsync(Store, suspension, request.Length, cancellationToken);
         Details = suspension;

@@ -45,7 +45,8 @@ internal static class RestartChecks
         ? new("Leader", CheckStatus.Passed, $"{primary.Name} is the leader")
         : new("Leader", CheckStatus.Failed,
             $"{view.Primary?.Name ?? "no node"} runs as the only primary, and {view.Leader?.Node ?? "no node"} holds the leader lease",
-            "wait until the primary and the leader are the same node; a restarted standby has to reconnect to it", Reason.NoPrimary);
+            "run Test-PgCluster -Detailed to find the cause; Start-PgClusterNode and Reset-PgClusterSetting need no primary",
+            Reason.NoPrimary);
 
     private static PreflightCheck Runs(ClusterView view, NodeObservation node) => node switch
     {
@@ -53,7 +54,7 @@ internal static class RestartChecks
             "start the agent, or omit this node", Reason.AgentUnreachable),
         { Node.State: NodeState.Running } => new("Runs", CheckStatus.Passed, $"{node.Name} runs as a {node.Node.Role}"),
         _ => new("Runs", CheckStatus.Failed, $"{node.Name} is {node.Node.State}: {node.Node.Evidence}",
-            $"only a healthy node can be restarted; run Repair-PgClusterNode {node.Name}, or omit this node", Reason.PostgresUnavailable),
+            $"omit this node, or {Remedies.ForNode(view, node)}", Reason.PostgresUnavailable),
     };
 
     /// <summary>Who is asked for those that wait for a restart has to be told of nodes that cannot say.</summary>

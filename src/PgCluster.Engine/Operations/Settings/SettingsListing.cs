@@ -19,6 +19,8 @@ internal static class SettingsListing
             group node.Key by (
                 Name: entry.Key,
                 setting.Value,
+                setting.Type,
+                setting.Unit,
                 Source: setting.Source == SettingSource.Cluster && own is not null ? SettingSource.Node : setting.Source,
                 Managed: own ?? managed.Find(SettingValues.AllNodes, entry.Key),
                 Pending: setting.PendingRestart ? setting.FileValue ?? "default" : null);
@@ -30,6 +32,8 @@ internal static class SettingsListing
                 Cluster = cluster,
                 Name = name.Key,
                 Value = SettingSecrets.Show(name.Key, row.Key.Value),
+                Type = row.Key.Type,
+                Unit = row.Key.Unit,
                 Source = row.Key.Source,
                 Nodes = [.. row],
                 Differs = name.Any(other => other.Key.Value != row.Key.Value),

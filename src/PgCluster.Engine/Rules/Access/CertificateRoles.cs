@@ -7,10 +7,10 @@ namespace PgCluster.Engine.Rules;
 /// <summary>What somebody with a certificate of the cluster's CA may do. Each may do what those before may.</summary>
 internal enum CallerRole
 {
-    /// <summary>Sees how nodes, poolers and daemons are.</summary>
+    /// <summary>Sees the state of nodes, poolers, daemons and sessions.</summary>
     Reader,
 
-    /// <summary>A person or script of <c>tls.operators</c>: also changes the cluster, and sees who is connected.</summary>
+    /// <summary>A person or script of <c>tls.operators</c>: also changes the cluster, and sees query text.</summary>
     Operator,
 
     /// <summary>A host of the cluster: also votes and vouches.</summary>
@@ -32,7 +32,7 @@ internal static class CertificateRoles
         StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons",
         "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
         "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer",
-        "pgcluster.v1.BackupAgent/SurveyBackups");
+        "pgcluster.v1.BackupAgent/SurveyBackups", NodeAgent + "GetActivity", PoolerKeeper + "GetLinkedClients");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant);

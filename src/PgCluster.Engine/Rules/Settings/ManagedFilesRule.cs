@@ -22,7 +22,10 @@ internal static class ManagedFilesRule
                     revision.Access is { } access
                         ? [.. ManagedAccess.Compose(access, config).Select(rule => HbaRule.Parse(rule.ToString()).ToString())]
                         : null,
-                    revision.Access?.Revision ?? 0);
+                    revision.Access?.Revision ?? 0)
+                {
+                    NodeOverrides = [.. values.Keys.Where(key => revision.Settings!.Find(node, key) is not null)],
+                };
         }
         catch (FormatException e)
         {

@@ -33,4 +33,16 @@ internal static class SettingPolicy
         ("recovery_min_apply_delay", not "0") => "a delayed standby cannot be promoted",
         _ => null,
     };
+
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
+    public static void ThrowIfRefused(IEnumerable<string> names)
+    {
+        foreach (var name in names)
+        {
+            if ((SettingText.IsName(name) ? WhyRefused(name) : "it is not the name of a setting") is { } why)
+            {
+                throw new PgClusterException(Reason.InvalidArgument, $"cannot change {name}: {why}") { Target = name };
+            }
+        }
+    }
 }

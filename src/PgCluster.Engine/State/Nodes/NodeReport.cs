@@ -32,6 +32,12 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// </summary>
     public string? CannotLead { get; init; }
 
+    /// <summary>Why the agent's last attempt to start or rejoin the server failed; null if none has failed since it last ran.</summary>
+    public string? LastFailure { get; init; }
+
+    /// <summary>The remedy for <see cref="LastFailure"/>, if the agent knows one.</summary>
+    public string? FailureRemedy { get; init; }
+
     /// <summary>
     /// True while the agent knows that etcd has gone back in time; otherwise null. An agent that started later cannot know.
     /// </summary>

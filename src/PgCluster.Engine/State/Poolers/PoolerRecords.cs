@@ -34,6 +34,11 @@ internal sealed record PoolerServer(string Database, string Address, int Port, b
 /// <param name="IsSessionPooled">True if the client keeps the connection until it disconnects.</param>
 internal sealed record BusyServer(int Pid, bool IsSessionPooled);
 
+/// <summary>A client of a pooler that is using a server connection.</summary>
+/// <param name="Pid">The process id of the backend.</param>
+/// <param name="LocalPort">The pooler's port of the connection to that backend.</param>
+internal sealed record LinkedClient(int Pid, int LocalPort, string Address, int Port);
+
 /// <summary>A pooler's connection counts and configuration.</summary>
 /// <param name="ClientsActive">Clients linked to a server connection or idle.</param>
 /// <param name="ClientsWaiting">Clients that wait for a server connection.</param>

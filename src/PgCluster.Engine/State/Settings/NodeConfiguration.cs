@@ -85,6 +85,9 @@ internal sealed record ManagedFiles(
 {
     /// <summary>See <see cref="SettingsRecord.LastNumber"/>. Files with a higher revision show that etcd has gone back in time.</summary>
     public long LastNumber { get; init; }
+
+    /// <summary>The settings for which the cluster stores a value for this node.</summary>
+    public IReadOnlyList<string> NodeOverrides { get; init; } = [];
 }
 
 /// <summary>The values of the settings that a standby must have at least as high as its primary.</summary>

@@ -1,0 +1,79 @@
+using System.Globalization;
+using System.Net.Sockets;
+using Npgsql;
+using NpgsqlTypes;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Runs a user's statement on a node. The login comes from the request or from libpq's settings, never from the agents'.</summary>
+internal static class UserQuery
+{
+    /// <exception cref="PgClusterException"><see cref="Reason.QueryFailed"/>, <see cref="Reason.PostgresUnavailable"/>.</exception>
+    public static async Task RunAsync(NodeConfig node, PostgresConfig config, QueryRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using var source = new NpgsqlSlimDataSourceBuilder(SettingsFor(node, config, request).ConnectionString)
+                .EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
+            await using var connection = await source.OpenConnectionAsync(cancellationToken);
+            connection.Notice += (_, e) => request.Notify($"{node.Name}: {e.Notice.MessageText}", e.Notice.InvariantSeverity == "WARNING");
+
+            // Every type has a text form, including those that the driver cannot read.
+            await using var command = new NpgsqlCommand(request.Sql, connection) { AllResultTypesAreUnknown = true };
+            command.Parameters.AddRange(request.Parameters.Select(ToParameter).ToArray());
+            await ReadAsync(command, request, cancellationToken);
+        }
+        catch (Exception e) when (e is NpgsqlException or SocketException or NotSupportedException)
+        {
+            var reason = e is NpgsqlException { IsTransient: true } and not PostgresException or SocketException
+                ? Reason.PostgresUnavailable
+                : Reason.QueryFailed;
+            throw new PgClusterException(reason, $"the query failed on {node.Name}: {DriverError.Describe(e)}", e) { Target = node.Name };
+        }
+    }
+
+    private static async Task ReadAsync(NpgsqlCommand command, QueryRequest request, CancellationToken cancellationToken)
+    {
+        await using var reader = await command.ExecuteReaderAsync(cancellationToken);
+        do
+        {
+            string[] names = [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
+            while (await reader.ReadAsync(cancellationToken))
+            {
+                await request.WriteRow(names, [.. Enumerable.Range(0, names.Length).Select(ValueOf)]);
+            }
+        }
+        while (await reader.NextResultAsync(cancellationToken));
+
+        object? ValueOf(int i) => reader.IsDBNull(i) ? null : SqlValue.Parse(reader.GetDataTypeOID(i), reader.GetString(i));
+    }
+
+    /// <summary>Strings and arrays have no type, so that the server infers it as for a literal.</summary>
+    private static NpgsqlParameter ToParameter((string? Name, object? Value) parameter) => parameter.Value switch
+    {
+        null or DBNull => new(parameter.Name, DBNull.Value),
+        bool or short or int or long or float or double or decimal or Guid or byte[] or TimeSpan or DateOnly =>
+            new(parameter.Name, parameter.Value),
+        var other => new(parameter.Name, NpgsqlDbType.Unknown) { Value = SqlValue.Format(other) },
+    };
+
+    private static NpgsqlConnectionStringBuilder SettingsFor(NodeConfig node, PostgresConfig config, QueryRequest request)
+    {
+        var (proof, environment) = (ServerProof.Of(config), LibpqEnvironment.Current);
+        var info = proof.AddTo(ConnectionInfo.Empty, null).With("host", node.Host)
+            .With("port", node.Port.ToString(CultureInfo.InvariantCulture)).With("user", request.User ?? "")
+            .With("password", request.Password ?? "");
+        info = info.With("dbname", request.Database ?? LibpqUri.Parse(info.ToString()).Database ?? config.Database);
+        var uri = LibpqUri.Parse(info.ToString());
+        var settings = uri.ToLoginSettings();
+        proof.Apply(info, environment, settings);
+
+        // PGHOSTADDR must not send the statement to another server.
+        (settings.Host, settings.Pooling, settings.CommandTimeout) = (node.Host, false, 0);
+        (settings.ApplicationName, settings.IncludeErrorDetail) = (uri.ApplicationName ?? "pgcluster-query", true);
+        settings.Options += " -c DateStyle=ISO -c IntervalStyle=postgres -c bytea_output=hex";
+        settings.TcpKeepAlive = true;
+        return settings;
+    }
+}

@@ -1,0 +1,102 @@
+using System.Collections;
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Runs SQL on nodes with your own login, and returns typed rows.</summary>
+[Cmdlet(VerbsLifecycle.Invoke, "PgQuery", SupportsShouldProcess = true)]
+[OutputType(typeof(PSObject))]
+public sealed class InvokePgQueryCommand : ClusterCmdlet
+{
+    private static readonly string[] ReservedNames = ["Node", "Cluster", "PSObject", "PSBase", "PSAdapted", "PSExtended", "PSTypeNames"];
+
+    /// <summary>The SQL to run. Several statements run in one transaction, unless they contain transaction commands.</summary>
+    [Parameter(Mandatory = true, Position = 0)]
+    [ValidateNotNullOrEmpty]
+    public string Query { get; set; } = "";
+
+    /// <summary>The values of the parameters: a hashtable for <c>@name</c>, or a list for <c>$1</c>, <c>$2</c> and so on.</summary>
+    [Parameter(Position = 1)]
+    [Alias("SqlParameter")]
+    public object?[]? Parameter { get; set; }
+
+    /// <summary>The nodes on which to run the SQL, one after another. The default is the primary.</summary>
+    [Parameter(ValueFromPipeline = true)]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    [NameFromObject("node")]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[]? Node { get; set; }
+
+    /// <summary>The database. The default is <c>PGDATABASE</c>, and then <c>postgres.database</c>.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Database { get; set; }
+
+    /// <summary>The SQL role and its password. The default is the login that <c>psql</c> would use.</summary>
+    [Parameter]
+    [Credential]
+    [ValidateNotNull]
+    public PSCredential? Credential { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        foreach (var node in Node is null ? [await PrimaryAsync(cancellationToken)] : await NodesNamedAsync(Node, cancellationToken))
+        {
+            // The SQL is not shown, because it may contain a password.
+            var change = $"Run the SQL on node '{node}' of cluster '{Session}'";
+            try
+            {
+                if ((await pipeline.ShouldProcessAsync(change, $"{change}?", "Invoke-PgQuery")).Yes)
+                {
+                    await Client.QueryAsync(node, Request(node, pipeline), cancellationToken);
+                }
+            }
+            catch (PgClusterException e)
+            {
+                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
+            }
+        }
+    }
+
+    private async Task<string> PrimaryAsync(CancellationToken cancellationToken) =>
+        (await Client.GetClusterAsync(cancellationToken)).Primary
+        ?? throw new PgClusterException(Reason.NoPrimary, $"cluster '{Session}' has no single primary") { Remedy = "specify -Node" };
+
+    private QueryRequest Request(string node, CmdletPipeline pipeline) => new(Query)
+    {
+        Parameters = Parameter is [var only] && ObjectOrigins.Unwrap(only) is IDictionary named
+            ? [.. named.Keys.Cast<object>().Select(key => ((string?)$"{key}", Plain(named[key])))]
+            : [.. (Parameter ?? []).Select(value => ((string?)null, Plain(value)))],
+        Database = Database,
+        User = Credential?.UserName,
+        Password = Credential?.GetNetworkCredential().Password,
+        Notify = (text, isWarning) => (isWarning ? (Action<string>)pipeline.Warning : pipeline.Verbose)(text),
+        WriteRow = (names, values) => pipeline.WriteAsync(Row(node, names, values)),
+    };
+
+    private static object? Plain(object? value) => ObjectOrigins.Unwrap(value) switch
+    {
+        PSCustomObject or IDictionary or System.Security.SecureString => throw new PgClusterException(
+            Reason.InvalidArgument, "a parameter has no SQL equivalent; convert it to text, for example with ConvertTo-Json"),
+        IEnumerable items and not (string or byte[]) => items.Cast<object?>().Select(Plain).ToArray(),
+        var plain => plain,
+    };
+
+    private PSObject Row(string node, string[] names, object?[] values)
+    {
+        var (row, taken) = (new PSObject(), ReservedNames.ToHashSet(StringComparer.OrdinalIgnoreCase));
+        row.TypeNames.Insert(0, "PgCluster.QueryRow");
+        row.Properties.Add(new PSNoteProperty(nameof(Node), node));
+        foreach (var (name, value) in names.Zip(values))
+        {
+            var unique = Enumerable.Range(1, names.Length).Select(number => $"{name}{number}").Prepend(name).First(taken.Add);
+            row.Properties.Add(new PSNoteProperty(unique, value));
+        }
+
+        row.Properties.Add(new PSNoteProperty(nameof(Cluster), ObjectOrigins.NameIn(Session.Origin, Session.Cluster)));
+        return row;
+    }
+}

@@ -1,0 +1,101 @@
+using System.Management.Automation;
+
+namespace PgCluster.Cmdlets;
+
+/// <summary>The parameters of every cmdlet with the verb Test.</summary>
+internal interface ITestCmdlet
+{
+    /// <summary>
+    /// Returns exactly one Boolean for all input. It is true only if something was tested, nothing failed, and no error occurred.
+    /// </summary>
+    SwitchParameter Quiet { get; }
+
+    /// <summary>
+    /// Returns a container for <c>Invoke-Pester</c> with one test for each result. A failure is a failed test that shows the remedy. A
+    /// warning is a skipped test.
+    /// </summary>
+    SwitchParameter AsPester { get; }
+}
+
+/// <summary>Writes the results of a cmdlet with the verb Test in the form that the caller chose.</summary>
+internal sealed class TestVerdict(AsyncPgCmdlet cmdlet, ITestCmdlet options)
+{
+    private readonly List<PreflightCheck> _errors = [];
+    private bool? _hasPassed;
+
+    public bool IsQuiet => options.Quiet;
+
+    /// <summary>Call it on the pipeline thread, before anything is tested.</summary>
+    public void Begin()
+    {
+        string[] forms = [nameof(options.Quiet), nameof(options.AsPester), "Detailed"];
+        if (forms.Count(name => LanguagePrimitives.IsTrue(cmdlet.MyInvocation.BoundParameters.GetValueOrDefault(name))) > 1)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "only one of -Quiet, -AsPester and -Detailed can be specified");
+        }
+
+        if (options.AsPester && cmdlet.InvokeCommand.InvokeScript("Get-Command New-PesterContainer -ErrorAction Ignore").Count == 0)
+        {
+            throw new PgClusterException(Reason.MissingProgram, "-AsPester requires the Pester module, version 5.1 or later")
+            {
+                Remedy = "run Install-PSResource Pester",
+            };
+        }
+    }
+
+    public static PreflightCheck Result(string name, bool passed, string evidence, string remedy = "") =>
+        new(name, passed ? CheckStatus.Passed : CheckStatus.Failed, evidence, passed ? "" : remedy);
+
+    /// <param name="subject">What was tested, such as "Cluster shop".</param>
+    /// <param name="objects">The output without -Quiet and -AsPester; null for a Boolean.</param>
+    public async Task WriteAsync(
+        CmdletPipeline pipeline, string subject, IReadOnlyList<PreflightCheck> checks, IEnumerable<object>? objects)
+    {
+        checks = checks.Count > 0 ? checks : [Result("Selection", passed: false, "nothing was tested")];
+        var failed = checks.Where(c => c.Status == CheckStatus.Failed).ToList();
+        _hasPassed = _hasPassed != false && failed.Count == 0;
+        foreach (var check in checks.Where(c => c.Status != CheckStatus.Passed))
+        {
+            pipeline.Verbose($"{check.Status}: {check.InOneLine()}");
+        }
+
+        if (options.AsPester)
+        {
+            await pipeline.WriteAsync(await pipeline.AskAsync(_ => Container(subject, checks)));
+        }
+        else if (!IsQuiet)
+        {
+            // PowerShell converts every object to $true.
+            if (objects is not null && failed is [var first, ..])
+            {
+                pipeline.Warning($"{subject}: {failed.Count} of {checks.Count} checks failed; the first: {first.Evidence}");
+            }
+
+            foreach (var item in objects ?? [failed.Count == 0])
+            {
+                await pipeline.WriteAsync(item);
+            }
+        }
+    }
+
+    /// <summary>What could not be tested has not passed. Call it on the pipeline thread.</summary>
+    public void NoteError(ErrorRecord error) => _errors.Add(Result("Error", passed: false, error.Exception.Message));
+
+    /// <summary>Call it on the pipeline thread, after the last record.</summary>
+    public void End()
+    {
+        if (IsQuiet)
+        {
+            cmdlet.WriteObject(_hasPassed == true && _errors.Count == 0);
+        }
+        else if (options.AsPester && (_errors.Count > 0 || _hasPassed is null))
+        {
+            cmdlet.WriteObject(Container(
+                cmdlet.MyInvocation.MyCommand.Name, [.. _errors.DefaultIfEmpty(Result("Selection", passed: false, "there was no input"))]));
+        }
+    }
+
+    private PSObject Container(string subject, IReadOnlyList<PreflightCheck> checks) => cmdlet.InvokeCommand.InvokeScript(
+        "New-PesterContainer -Path $args[0] -Data @{ Subject = $args[1]; Checks = $args[2]; Cluster = $args[3] }",
+        Path.GetFullPath("../PgCluster.Checks.ps1", ModuleFiles.Bin), subject, checks.ToArray(), cmdlet.OutputOrigin?.Name)[0];
+}

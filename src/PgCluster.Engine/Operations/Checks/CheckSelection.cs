@@ -1,0 +1,41 @@
+using System.IO.Enumeration;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Selects results of the health check by name. The names can have the wildcards * and ?.</summary>
+internal static class CheckSelection
+{
+    private static readonly string[] ReportedOnlyWithProblems =
+    [
+        "AgentLoops", "AgentOfOurs", "ArchiveGap", "NameResolution", "NewSessions", "NodeAddress", "NodeInService", "PendingRestart",
+        "PoolerActive", "PoolerSettings", "ServerSettings", "SideServer", "StoreEndpoint", "StoreSpace", "UndeclaredSlots",
+    ];
+
+    // Unless these pass, the absence of a problem proves nothing.
+    private static readonly string[] Prerequisites = ["StoreQuorum", "AgentAnswers", "ServerRuns", "OnePrimary"];
+
+    /// <summary>A selected check that was not evaluated is returned as failed.</summary>
+    /// <param name="include">Empty for all checks.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: no check is left.</exception>
+    public static IReadOnlyList<PreflightCheck> Apply(
+        IReadOnlyList<PreflightCheck> checks, IReadOnlyList<string> include, IReadOnlyList<string> exclude)
+    {
+        PreflightCheck[] selected =
+        [
+            .. include.Where(pattern => !checks.Any(c => Matches(pattern, c.Name))).Select(Absent)
+                .Concat(checks.Where(c => include.Count == 0 || include.Any(pattern => Matches(pattern, c.Name))))
+                .Where(c => !exclude.Any(pattern => Matches(pattern, c.Name))),
+        ];
+        return selected.Length > 0 ? selected : throw new PgClusterException(Reason.InvalidArgument, "every selected check is excluded");
+
+        PreflightCheck Absent(string pattern) =>
+            checks.FirstOrDefault(c => c.Status == CheckStatus.Failed && Prerequisites.Contains(c.Name)) is { } cause
+                ? cause with { Name = pattern, Evidence = $"the check was not evaluated: {cause.Evidence}", CausedBy = cause.Name }
+            : Array.Find(ReportedOnlyWithProblems, name => Matches(pattern, name)) is { } known
+                ? new(known, CheckStatus.Passed, "no problem found")
+            : new(pattern, CheckStatus.Failed, $"no check named {pattern} was evaluated for this cluster",
+                "check the spelling; Test-PgCluster -Detailed lists the checks that apply", Reason.InvalidArgument);
+    }
+
+    private static bool Matches(string pattern, string name) => FileSystemName.MatchesSimpleExpression(pattern, name);
+}

@@ -1,0 +1,63 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Chooses the next command for the operator from the state of the cluster. Remedies.Tests.ps1 runs these commands.</summary>
+internal static class Remedies
+{
+    private const string PrimaryFirst = "restore the primary first; this node then rejoins automatically";
+
+    /// <summary>For a node that is down or does not stream.</summary>
+    public static string ForNode(ClusterView view, NodeObservation node) => node switch
+    {
+        _ when !view.Manager.Has(ManagerCapability.ServerControl) => $"check the server log, and the log of {view.Manager.Kind}",
+        { Report.FailureRemedy: { } remedy } => remedy,
+        { Node.Job: { } job, Report.LastFailure: null } => $"wait for the {job}; Get-PgClusterNode shows its progress",
+        _ when CanStart(view, node) =>
+            $"run Start-PgClusterNode {string.Join(", ", view.Nodes.Where(n => CanStart(view, n)).Select(n => n.Name))}",
+        { Node.State: NodeState.Starting or NodeState.Unknown, Postgres.PostmasterPid: > 0, Report.LastFailure: null } =>
+            $"run Get-PgClusterLog {node.Name} to see why PostgreSQL does not accept connections",
+        { Report.LastFailure: not null } when view.Primary is null => $"correct that error on {node.Name}; its agent keeps retrying",
+        _ when view.Primary is null => PrimaryFirst,
+        { Node.State: NodeState.Foreign } or { Report.LastFailure: not null } =>
+            $"correct that on {node.Name}, or run Repair-PgClusterNode {node.Name} -Method Clone -KeepCopy to reinitialize it",
+        _ => $"run Repair-PgClusterNode {node.Name} unless the agent repairs it within a minute",
+    };
+
+    public static string ForNoPrimary(CheckupFacts facts) => facts switch
+    {
+        _ when !facts.View.Manager.Has(ManagerCapability.Elections) => Diagnose(facts.View),
+        { Suspension: not null } => "run Resume-PgCluster to enable automatic failover",
+        { Outlook: { Winner: { } winner, Leader: null, Suspended: true } } =>
+            $"make sure that the old primary is down, and run Invoke-PgElection to promote {winner}",
+        _ => ForNoCandidate(facts.View),
+    };
+
+    public static string ForNoCandidate(ClusterView view)
+    {
+        var standbys = view.Nodes.Where(n => n is { AcceptsConnections: true, Node.Role: NodeRole.Standby }).Select(n => n.Node).ToList();
+        return view.Nodes.FirstOrDefault(n => CanStart(view, n)) is { } stopped ? ForNode(view, stopped)
+            : standbys.FindAll(n => n is { Suspended: not null, NoFailover: false }) is [_, ..] suspended
+                ? $"run Resume-PgClusterNode {string.Join(", ", suspended.Select(n => n.Name))} when the work there is finished"
+            : standbys is [var first, ..] && standbys.TrueForAll(n => n.NoFailover)
+                ? $"run Set-PgClusterNode {first.Name} -NoFailover $false if that node may become the primary"
+            : Diagnose(view);
+    }
+
+    /// <summary>True for a node that can start only as a standby of a running primary, while there is none.</summary>
+    public static bool NeedsPrimary(ClusterView view, NodeObservation node) => view.Primary is null && node.Postgres is { } server
+        && (server.HalfRewound || server.Data != DataDirectoryState.Cluster
+            || (server.Role == NodeRole.Primary
+                && new NodeSituation(node.Name, server) { Leader = view.Leader, LastLeader = view.LastLeader }.IsSuperseded));
+
+    private static bool CanStart(ClusterView view, NodeObservation node) => !NeedsPrimary(view, node) && node is
+    {
+        Node: { State: NodeState.Stopped or NodeState.Crashed, Job: null },
+        Postgres.Data: DataDirectoryState.Cluster,
+        Report.LastFailure: null,
+    };
+
+    private static string Diagnose(ClusterView view) => $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted";
+}

@@ -1,0 +1,52 @@
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Orders the results of the health check: each root cause, followed by its consequences, and the passed checks last.</summary>
+internal static class RootCauses
+{
+    private static readonly string[] WithoutStandby = ["Successor", "DataLossBound", "Consensus", "Cascade"];
+
+    private static readonly string[] WithoutPrimary = [.. WithoutStandby, "OneLeader", "PublishedPrimary", "StandbyStreams"];
+
+    // A cause precedes every cause that it can explain.
+    private static readonly (string Name, string[] Consequences)[] Causes =
+    [
+        ("StoreQuorum", ["StoreEndpoint", "OnePrimary", "BackupRepository", .. WithoutPrimary]),
+        ("StoreSpace", ["Consensus", "Successor", "OneLeader"]),
+        ("AgentAnswers", ["OnePrimary", "ClusterPolicy", .. WithoutStandby]),
+        ("ServerRuns", ["OnePrimary", "StandbyStreams", .. WithoutStandby]),
+        ("NewSessions", ["OnePrimary", "StandbyStreams", "Consensus"]),
+        ("ConfigurationFiles", ["ServerCanStart", "ClusterSettings"]),
+        ("OnePrimary", WithoutPrimary),
+        ("ReplicationConnection", ["StandbyStreams"]),
+        ("StandbyStreams", WithoutStandby),
+        ("ClientWaits", []),
+        ("CommitDurability", ["Successor", "DataLossBound"]),
+        ("BackupRepository", ["Archiver", "BackupWal", "BackupAge", "BackupNode"]),
+        ("Archiver", ["BackupWal"]),
+    ];
+
+    public static IReadOnlyList<PreflightCheck> Arrange(IEnumerable<PreflightCheck> checks)
+    {
+        List<List<PreflightCheck>> groups = [];
+        foreach (var check in checks.OrderByDescending(c => c.Status).ThenBy(RankOf))
+        {
+            if (check.Status != CheckStatus.Passed && groups.Find(g => g.Exists(cause => Explains(cause, check))) is { } group)
+            {
+                group.Add(check with { CausedBy = group[0].Name });
+            }
+            else
+            {
+                groups.Add([check]);
+            }
+        }
+
+        return [.. groups.SelectMany(group => group)];
+    }
+
+    private static int RankOf(PreflightCheck check) =>
+        check.Status == CheckStatus.Failed && Array.FindIndex(Causes, c => c.Name == check.Name) is >= 0 and var at ? at : Causes.Length;
+
+    private static bool Explains(PreflightCheck cause, PreflightCheck other) =>
+        Causes.ElementAtOrDefault(RankOf(cause)).Consequences?.Contains(other.Name) == true
+        && (cause.Node is null || other.Node is null || cause.Node == other.Node);
+}

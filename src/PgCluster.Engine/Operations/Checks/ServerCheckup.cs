@@ -1,0 +1,18 @@
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Reports the servers that are down, beginning with the last leader, whose return ends an outage.</summary>
+internal static class ServerCheckup
+{
+    private const string Name = "ServerRuns";
+
+    public static IEnumerable<PreflightCheck> Run(ClusterView view) => !view.Manager.Has(ManagerCapability.ServerControl) ? []
+        : view.Nodes.All(n => n.AcceptsConnections) ? [new(Name, CheckStatus.Passed, "PostgreSQL runs on every node")]
+        : view.Nodes.Where(n => n is { AcceptsConnections: false, Postgres.RefusesAgent: false } && !Remedies.NeedsPrimary(view, n))
+            .OrderBy(n => n.Name != view.LastLeader?.Node)
+            .Select(n => new PreflightCheck(
+                Name, CheckStatus.Failed, $"{n.Name} is {n.Node.State}: {n.Report?.LastFailure ?? n.Node.Evidence}",
+                Remedies.ForNode(view, n), Reason.PostgresUnavailable)
+            { Node = n.Name });
+}

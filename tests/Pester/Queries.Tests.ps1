@@ -1,0 +1,102 @@
+# Invoke-PgQuery, Get-PgActivity and Stop-PgActivity on a cluster with TLS.
+
+BeforeAll {
+    . (Join-Path $PSScriptRoot 'Common.ps1')
+    . (Join-Path $PSScriptRoot 'Incidents.ps1')
+    $module = Import-Module (Get-PackedModule) -PassThru
+    $WarningPreference, $ConfirmPreference = 'SilentlyContinue', 'None'
+    $playground = New-PgPlayground "queries$PID" -EtcdMembers 1 -TimeoutSec 300 -Tls
+    $null = $playground | Connect-PgCluster
+    $env:PGPASSFILE, $env:PGUSER, $env:PGDATABASE = $playground.PasswordFile, 'postgres', 'app'
+    Invoke-PgQuery 'CREATE TABLE ledger (id int); ALTER TABLE ledger OWNER TO app'
+}
+
+AfterAll {
+    $env:PGPASSFILE = $env:PGUSER = $env:PGDATABASE = $null
+    if ($playground) { $playground | Remove-PgPlayground }
+}
+
+Describe 'Invoke-PgQuery' -Tag Cluster {
+    It 'returns rows that select their nodes' {
+        $rows = Get-PgClusterNode | Invoke-PgQuery "SELECT pg_is_in_recovery() AS standby, 'x' AS node, 'y' AS name, 1 AS a, 2 AS a"
+        ($rows | Where-Object standby | Get-PgClusterNode).Role | Should -Be Standby, Standby
+        $rows[0].PSObject.Properties.Name | Should -Be Node, standby, node1, name, a, a1, Cluster
+    }
+
+    It 'converts <Sql>' -ForEach @(
+        @{ Sql = '1::bigint'; Value = 1L }, @{ Sql = '1.50'; Value = 1.50d }, @{ Sql = '1e40'; Value = '1' + '0' * 40 }
+        @{ Sql = "'-Infinity'::float8"; Value = [double]::NegativeInfinity }, @{ Sql = "'infinity'::timestamp"; Value = 'infinity' }
+        @{ Sql = "'2026-01-02 03:04:05.5+02'::timestamptz"; Value = [DateTimeOffset]'2026-01-02T01:04:05.5Z' }
+        @{ Sql = "'0044-03-15 BC'::date"; Value = '0044-03-15 BC' }, @{ Sql = "'1 day -01:00'::interval"; Value = [timespan]'23:00' }
+        @{ Sql = "'1 month'::interval"; Value = '1 mon' }, @{ Sql = "'ledger'::regclass"; Value = 'ledger' }
+        @{ Sql = "ARRAY['a,""\', NULL, 'NULL', '']"; Value = 'a,"\', $null, 'NULL', '' }, @{ Sql = 'ARRAY[[1], [2]]'; Value = '{{1},{2}}' }
+    ) {
+        $actual = (Invoke-PgQuery "SELECT $Sql AS v").v
+        $actual | Should -Be $Value
+        $actual.GetType() | Should -Be $Value.GetType()
+    }
+
+    It 'sends parameters as data' {
+        $text = "'; DROP TABLE ledger; -- ü€"
+        (Invoke-PgQuery 'SELECT $1 AS a, $2 + 1 AS b, $3::int AS c' $text, 41, $null).ForEach{ $_.a, $_.b, $_.c } | Should -Be $text, 42, $null
+        (Invoke-PgQuery 'SELECT unnest(@list::text[]) AS v WHERE now() > @time' @{ list = 'a"', 'b\'; time = (Get-Date).AddHours(-1) }).v | Should -Be 'a"', 'b\'
+    }
+
+    It 'never uses the login of the agents' {
+        $env:PGPASSFILE = "$TestDrive/none"
+        try { { Invoke-PgQuery 'SELECT 1' } | Should -Throw '*password*' } finally { $env:PGPASSFILE = $playground.PasswordFile }
+        Invoke-PgQuery "CREATE ROLE analyst LOGIN PASSWORD 'it''s; secret'"
+        $login = [pscredential]::new('analyst', [Net.NetworkCredential]::new('', "it's; secret").SecurePassword)
+        (Invoke-PgQuery 'SELECT user AS who' -Credential $login).who | Should -Be analyst
+    }
+
+    It 'continues after an error on one node' {
+        $rows = Invoke-PgQuery 'SELECT pg_current_wal_lsn() AS lsn' -Node * -ErrorAction SilentlyContinue -ErrorVariable failures
+        $rows.lsn | Should -BeOfType PgCluster.Lsn
+        $failures.TargetObject | Should -Be pg02, pg03
+    }
+}
+
+Describe 'Sessions' -Tag Cluster {
+    BeforeAll {
+        function Wait-Activity([string] $Query) {
+            Wait-Until { ($script:found = Get-PgActivity | Where-Object Query -Like $Query) } $Query
+            $found
+        }
+    }
+
+    AfterEach { Stop-Client }
+
+    It 'show the client behind the pooler' {
+        $client = Start-Client "BEGIN; SELECT 'pooled';"
+        $session = Wait-Activity '*pooled*'
+        $session.Pooler | Should -Be app
+        ss -Htnp "sport = :$($session.ClientPort)" | Out-String | Should -Match "pid=$($client.Id),"
+        $session | Out-String -Width 200 | Should -Match "pg01:$($session.Pid) .*pooled"
+    }
+
+    It 'are not terminated in a later transaction, except with -Force' {
+        $client = Start-Client "BEGIN; SELECT 'first';"
+        $session = Wait-Activity '*first*'
+        { $session | Stop-PgActivity -Cancel } | Should -Throw '*no statement to cancel*'
+        $client.StandardInput.WriteLine("COMMIT AND CHAIN; SELECT 'second';")
+        $null = Wait-Activity '*second*'
+        { $session | Stop-PgActivity } | Should -Throw '*since it was listed*'
+        ($session | ConvertTo-Csv | ConvertFrom-Csv | Stop-PgActivity -Force).Outcome | Should -Be Succeeded
+        (Get-PgActivity).Pid | Should -Not -Contain $session.Pid
+    }
+
+    It 'keep their connection after a cancellation on a standby, by the command line' {
+        $null = Start-Client 'SELECT pg_sleep(600);' $playground.Servers[1].Uri
+        $session = Wait-Activity '*pg_sleep*'
+        $program = Join-Path $module.ModuleBase 'bin/agent/pgcluster'
+        $null = & $program activity stop "pg02:$($session.Pid)" --cancel --yes -c $playground.ConfigFile 2>&1
+        (& $program activity --json -c $playground.ConfigFile | ConvertFrom-Json | Where-Object pid -EQ $session.Pid).state | Should -Be idle
+    }
+
+    It 'are listed although a query is not valid UTF-8' {
+        Invoke-PgQuery "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0"
+        $null = Start-Client "SELECT 'café';" "host=127.0.0.1 port=$((Get-PgClusterNode pg01).Port) dbname=latin client_encoding=UTF8"
+        (Wait-Activity '*caf*').Database | Should -Be latin
+    }
+}
