@@ -35,7 +35,9 @@ internal static class HealthConsensus
             var healthy = votes.Count(v => v.Healthy);
 
             // Silence is no vote against a node: whoever has just lost and found the store again would call everybody dead.
-            var state = healthy >= needed ? HealthState.Healthy : present.Length >= needed ? HealthState.Unhealthy : HealthState.Unknown;
+            // The votes of one observer expire at different times, so it can still be present when this vote has expired.
+            var current = votes.Count(v => v.Fresh || (v.AttemptAgeSeconds is null && present.Contains(v.Observer)));
+            var state = healthy >= needed ? HealthState.Healthy : current >= needed ? HealthState.Unhealthy : HealthState.Unknown;
             return new HealthVerdict(node, state, healthy, needed, votes);
         }
     }

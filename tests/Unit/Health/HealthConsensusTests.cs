@@ -46,6 +46,14 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
+    public void A_vote_that_expires_before_the_others_of_its_observer_is_not_a_vote_against_the_node()
+    {
+        HealthVote[] votes = [new("G1", 50, 50, true, true, true, 1, ""), new("G2", 0, 0, true, true, true, 1, "")];
+        var view = HealthConsensus.Judge([new(new HealthReport("P1", default, votes), TimeSpan.FromSeconds(9.97))], [], new());
+        Assert.Equal([HealthState.Unknown, HealthState.Healthy], view.Verdicts.Select(v => v.State));
+    }
+
+    [Fact]
     public void Who_does_not_know_a_node_votes_against_it()
     {
         var onlyThird = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true), ("G2", true));

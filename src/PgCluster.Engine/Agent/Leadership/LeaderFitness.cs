@@ -46,7 +46,7 @@ internal sealed class LeaderFitness(NodeContext node)
         var reports = await node.Store.GetReportsAsync(cancellationToken);
         NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
         var why = fault ?? (node.DiskRejectsWrites && _stepAsides == 0 ? server.Evidence : Overdue(server, deadline!.Value, others));
-        return why is not null
+        return why is not null && !node.Lease.IsStoreFull
             && new ElectionBallot(state).AssumeWatchdogArmed().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
             ? why
             : null;

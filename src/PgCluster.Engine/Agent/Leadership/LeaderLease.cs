@@ -30,6 +30,9 @@ internal sealed partial class LeaderLease(
     /// <summary>True if the etcd lease is lost, so that only the promises of leader.failsafe keep this node the leader.</summary>
     public bool DependsOnPromises => _hold?.Lease.Lost.IsCancellationRequested == true;
 
+    /// <summary>True while etcd rejects the heartbeats for lack of space. No other node could acquire the lease then.</summary>
+    public bool IsStoreFull => _hold?.IsStoreFull == true;
+
     /// <summary>True if the server was stopped for an operation, and another node has since become the leader.</summary>
     public bool HasYielded => _hold is { Yields: true, IsReplaced: true };
 
