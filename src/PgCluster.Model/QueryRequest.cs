@@ -5,8 +5,10 @@ internal sealed class QueryRequest(string sql)
 {
     public string Sql => sql;
 
-    /// <summary>The name is null for a positional parameter.</summary>
-    public IReadOnlyList<(string? Name, object? Value)> Parameters { get; init; } = [];
+    /// <summary>The values by their placeholders, such as $1 or @name.</summary>
+    public required IReadOnlyDictionary<string, object?> Parameters { get; init; }
+
+    public TimeSpan? Timeout { get; init; }
 
     public string? Database { get; init; }
 

@@ -42,6 +42,20 @@ Describe 'Invoke-PgQuery' -Tag Cluster {
         (Invoke-PgQuery 'SELECT unnest(@list::text[]) AS v WHERE now() > @time' @{ list = 'a"', 'b\'; time = (Get-Date).AddHours(-1) }).v | Should -Be 'a"', 'b\'
     }
 
+    It 'runs several statements in one transaction, each with its own parameters' {
+        Invoke-PgQuery 'CREATE FUNCTION twice(int) RETURNS int BEGIN ATOMIC SELECT 0; SELECT CASE WHEN true THEN 2 * $1 END; END'
+        (Invoke-PgQuery 'LOCK ledger; SELECT twice($2) AS v; SELECT $1 AS v' 1, 2).v | Should -Be 4, 1
+        { Invoke-PgQuery 'INSERT INTO ledger VALUES (1); SELECT 1/0' } | Should -Throw '*division*'
+        { Invoke-PgQuery 'BEGIN; INSERT INTO ledger VALUES (1)' } | Should -Throw '*transaction open*'
+        (Invoke-PgQuery 'SELECT count(*) AS n FROM ledger WHERE $1::int IS NULL' $null).n | Should -Be 0
+        "$(Invoke-PgQuery 'DELETE FROM ledger' -Verbose 4>&1)" | Should -Match 'rows affected: 0'
+    }
+
+    It 'limits the duration of a statement' {
+        Invoke-PgQuery 'VACUUM ledger; -- alone' -Timeout 1m
+        { Invoke-PgQuery 'SELECT pg_sleep($1)' 600 -Timeout 1 } | Should -Throw '*statement timeout*'
+    }
+
     It 'never uses the login of the agents' {
         $env:PGPASSFILE = "$TestDrive/none"
         try { { Invoke-PgQuery 'SELECT 1' } | Should -Throw '*password*' } finally { $env:PGPASSFILE = $playground.PasswordFile }

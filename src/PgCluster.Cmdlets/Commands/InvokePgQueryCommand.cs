@@ -34,6 +34,11 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
     [ValidateNotNullOrEmpty]
     public string? Database { get; set; }
 
+    /// <summary>The <c>statement_timeout</c>, such as <c>30s</c>. The default is the server's.</summary>
+    [Parameter]
+    [Duration]
+    public TimeSpan? Timeout { get; set; }
+
     /// <summary>The SQL role and its password. The default is the login that <c>psql</c> would use.</summary>
     [Parameter]
     [Credential]
@@ -67,15 +72,20 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
 
     private QueryRequest Request(string node, CmdletPipeline pipeline) => new(Query)
     {
-        Parameters = Parameter is [var only] && ObjectOrigins.Unwrap(only) is IDictionary named
-            ? [.. named.Keys.Cast<object>().Select(key => ((string?)$"{key}", Plain(named[key])))]
-            : [.. (Parameter ?? []).Select(value => ((string?)null, Plain(value)))],
+        Parameters = Values(),
+        Timeout = Timeout,
         Database = Database,
         User = Credential?.UserName,
         Password = Credential?.GetNetworkCredential().Password,
         Notify = (text, isWarning) => (isWarning ? (Action<string>)pipeline.Warning : pipeline.Verbose)(text),
         WriteRow = (names, values) => pipeline.WriteAsync(Row(node, names, values)),
     };
+
+    private Dictionary<string, object?> Values() => Parameter is [var only] && ObjectOrigins.Unwrap(only) is IDictionary named
+        ? named.Keys.Cast<object>()
+            .ToDictionary(key => "@" + $"{key}".TrimStart('@'), key => Plain(named[key]), StringComparer.OrdinalIgnoreCase)
+        : (Parameter ?? (MyInvocation.BoundParameters.ContainsKey(nameof(Parameter)) ? [null] : []))
+            .Index().ToDictionary(value => $"${value.Index + 1}", value => Plain(value.Item));
 
     private static object? Plain(object? value) => ObjectOrigins.Unwrap(value) switch
     {
@@ -92,7 +102,8 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
         row.Properties.Add(new PSNoteProperty(nameof(Node), node));
         foreach (var (name, value) in names.Zip(values))
         {
-            var unique = Enumerable.Range(1, names.Length).Select(number => $"{name}{number}").Prepend(name).First(taken.Add);
+            var unique = Enumerable.Range(1, names.Length).Select(number => $"{name}{number}")
+                .Except(names, StringComparer.OrdinalIgnoreCase).Prepend(name).First(taken.Add);
             row.Properties.Add(new PSNoteProperty(unique, value));
         }
 

@@ -12,17 +12,23 @@ internal static class UserQuery
     /// <exception cref="PgClusterException"><see cref="Reason.QueryFailed"/>, <see cref="Reason.PostgresUnavailable"/>.</exception>
     public static async Task RunAsync(NodeConfig node, PostgresConfig config, QueryRequest request, CancellationToken cancellationToken)
     {
+        var statements = SqlScript.Parse(request.Sql, request.Parameters);
         try
         {
             await using var source = new NpgsqlSlimDataSourceBuilder(SettingsFor(node, config, request).ConnectionString)
                 .EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
             await using var connection = await source.OpenConnectionAsync(cancellationToken);
             connection.Notice += (_, e) => request.Notify($"{node.Name}: {e.Notice.MessageText}", e.Notice.InvariantSeverity == "WARNING");
-
-            // Every type has a text form, including those that the driver cannot read.
-            await using var command = new NpgsqlCommand(request.Sql, connection) { AllResultTypesAreUnknown = true };
-            command.Parameters.AddRange(request.Parameters.Select(ToParameter).ToArray());
-            await ReadAsync(command, request, cancellationToken);
+            foreach (var statement in statements)
+            {
+                // Every type has a text form, including those that the driver cannot read.
+                await using var command = new NpgsqlCommand(statement.Text, connection) { AllResultTypesAreUnknown = true };
+                command.Parameters.AddRange(ParametersOf(statement));
+                if (await ReadAsync(command, request, cancellationToken) is >= 0 and var rows)
+                {
+                    request.Notify($"{node.Name}: rows affected: {rows}", false);
+                }
+            }
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or NotSupportedException)
         {
@@ -33,29 +39,35 @@ internal static class UserQuery
         }
     }
 
-    private static async Task ReadAsync(NpgsqlCommand command, QueryRequest request, CancellationToken cancellationToken)
+    /// <summary>Returns the number of rows that the statement changed, or -1.</summary>
+    private static async Task<int> ReadAsync(NpgsqlCommand command, QueryRequest request, CancellationToken cancellationToken)
     {
         await using var reader = await command.ExecuteReaderAsync(cancellationToken);
-        do
+        string[] names = [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
+        while (await reader.ReadAsync(cancellationToken))
         {
-            string[] names = [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
-            while (await reader.ReadAsync(cancellationToken))
-            {
-                await request.WriteRow(names, [.. Enumerable.Range(0, names.Length).Select(ValueOf)]);
-            }
+            await request.WriteRow(names, [.. Enumerable.Range(0, names.Length).Select(ValueOf)]);
         }
-        while (await reader.NextResultAsync(cancellationToken));
+
+        // This waits for the commit, and reports its error.
+        await reader.NextResultAsync(cancellationToken);
+        return reader.RecordsAffected;
 
         object? ValueOf(int i) => reader.IsDBNull(i) ? null : SqlValue.Parse(reader.GetDataTypeOID(i), reader.GetString(i));
     }
 
+    /// <summary>The driver does not split a statement that has a positional parameter. The server ignores an unused one.</summary>
+    private static NpgsqlParameter[] ParametersOf(SqlStatement statement) =>
+        statement.Keywords is ["CREATE", ..] && statement.Keywords.Contains("ATOMIC") && statement.Values.Count == 0
+            ? [ToParameter(0)]
+            : [.. statement.Values.Select(ToParameter)];
+
     /// <summary>Strings and arrays have no type, so that the server infers it as for a literal.</summary>
-    private static NpgsqlParameter ToParameter((string? Name, object? Value) parameter) => parameter.Value switch
+    private static NpgsqlParameter ToParameter(object? value) => value switch
     {
-        null or DBNull => new(parameter.Name, DBNull.Value),
-        bool or short or int or long or float or double or decimal or Guid or byte[] or TimeSpan or DateOnly =>
-            new(parameter.Name, parameter.Value),
-        var other => new(parameter.Name, NpgsqlDbType.Unknown) { Value = SqlValue.Format(other) },
+        null or DBNull => new() { Value = DBNull.Value },
+        bool or short or int or long or float or double or decimal or Guid or byte[] or TimeSpan or DateOnly => new() { Value = value },
+        _ => new() { NpgsqlDbType = NpgsqlDbType.Unknown, Value = SqlValue.Format(value) },
     };
 
     private static NpgsqlConnectionStringBuilder SettingsFor(NodeConfig node, PostgresConfig config, QueryRequest request)
@@ -72,7 +84,8 @@ internal static class UserQuery
         // PGHOSTADDR must not send the statement to another server.
         (settings.Host, settings.Pooling, settings.CommandTimeout) = (node.Host, false, 0);
         (settings.ApplicationName, settings.IncludeErrorDetail) = (uri.ApplicationName ?? "pgcluster-query", true);
-        settings.Options += " -c DateStyle=ISO -c IntervalStyle=postgres -c bytea_output=hex";
+        settings.Options += " -c DateStyle=ISO -c IntervalStyle=postgres -c bytea_output=hex -c standard_conforming_strings=on"
+            + (request.Timeout is { } timeout ? $" -c statement_timeout={(long)Math.Ceiling(timeout.TotalMilliseconds)}" : "");
         settings.TcpKeepAlive = true;
         return settings;
     }

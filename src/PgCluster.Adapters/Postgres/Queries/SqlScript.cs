@@ -1,0 +1,97 @@
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>One statement, in which $1 is the first of <paramref name="Values"/>.</summary>
+/// <param name="Keywords">The statement's unquoted words outside parentheses, in upper case.</param>
+internal sealed record SqlStatement(string Text, IReadOnlyList<object?> Values, string[] Keywords)
+{
+    public bool OpensTransaction => Keywords is ["BEGIN" or "START", ..] || (EndsTransaction && Keywords is [.., "AND", "CHAIN"]);
+
+    public bool EndsTransaction =>
+        Keywords is ["COMMIT" or "END" or "ROLLBACK" or "ABORT", ..] or ["PREPARE", "TRANSACTION"] && !Keywords.Contains("TO");
+}
+
+/// <summary>Splits a user's SQL into statements. The driver would split the body of a function that uses BEGIN ATOMIC.</summary>
+internal static partial class SqlScript
+{
+    /// <summary>Several statements are enclosed in a transaction, unless they include transaction commands.</summary>
+    /// <param name="parameters">The values by their placeholders, such as $1 or @name.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
+    public static IReadOnlyList<SqlStatement> Parse(string sql, IReadOnlyDictionary<string, object?> parameters)
+    {
+        var statements = Split(sql.TrimStart('\uFEFF'), parameters).ToList();
+        if (statements.Exists(s => s.Keywords is ["COPY", ..] && s.Keywords.Any(word => word is "STDIN" or "STDOUT")))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "COPY with STDIN or STDOUT is not supported") { Remedy = "use psql" };
+        }
+
+        return statements.FindLast(s => s.OpensTransaction || s.EndsTransaction) switch
+        {
+            { OpensTransaction: true } => throw new PgClusterException(
+                Reason.InvalidArgument, "the SQL leaves a transaction open, which would be rolled back when its connection closes")
+            {
+                Remedy = "end the SQL with COMMIT or ROLLBACK",
+            },
+            null when statements.Count > 1 => [new("BEGIN", [], []), .. statements, new("COMMIT", [], [])],
+            _ => statements,
+        };
+    }
+
+    private static IEnumerable<SqlStatement> Split(string sql, IReadOnlyDictionary<string, object?> parameters)
+    {
+        var (text, used, words) = (new StringBuilder(), new List<string>(), new List<string>());
+        var (parentheses, blocks, isEmpty) = (0, 0, true);
+        foreach (Match token in Token().Matches(sql))
+        {
+            if (token.Length == 0 || (token.Value == ";" && parentheses <= 0 && blocks == 0))
+            {
+                if (!isEmpty)
+                {
+                    yield return new(text.ToString().Trim(), [.. used.Select(name => parameters[name])], [.. words]);
+                }
+
+                (text, used, words, isEmpty) = (new(), [], [], true);
+                continue;
+            }
+
+            isEmpty &= token.Groups["space"].Success;
+            parentheses += token.Value switch { "(" => 1, ")" => -1, _ => 0 };
+            if (token.Groups["word"].Success && parentheses == 0)
+            {
+                words.Add(token.Value.ToUpperInvariant());
+                blocks += words switch
+                {
+                    ["CREATE", .., "BEGIN", "ATOMIC"] => 1,
+                    [.., "CASE"] when blocks > 0 => 1,
+                    [.., "END"] when blocks > 0 => -1,
+                    _ => 0,
+                };
+            }
+
+            text.Append(parameters.ContainsKey(token.Value) && blocks == 0 ? Placeholder(token.Value, used) : token.Value);
+        }
+    }
+
+    private static string Placeholder(string name, List<string> used)
+    {
+        if (!used.Contains(name))
+        {
+            used.Add(name);
+        }
+
+        return $"${used.IndexOf(name) + 1}";
+    }
+
+    // An unterminated literal or comment extends to the end, where the server reports it. The last token is empty.
+    [GeneratedRegex(
+        """
+        (?<space> \s+ | --[^\r\n]* | /\* (?> /\*(?<open>) | \*/(?<-open>) | (?!\*/). )* (?(open)(?!)) \*/ ) | /\*.*
+        | [Ee]' (?> \\. | '' | [^'\\] )* '? | '[^']*'? | "[^"]*"?
+        | (?<tag> \$ (?:[^\W\d]\w*)? \$ ) .*? (?: \k<tag> | \z )
+        | \$\d+ | (?<![<@])@\w+ | (?<word> \w[\w$]* ) | . | \z
+        """,
+        RegexOptions.IgnorePatternWhitespace | RegexOptions.Singleline)]
+    private static partial Regex Token();
+}
