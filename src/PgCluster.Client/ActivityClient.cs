@@ -12,7 +12,11 @@ internal sealed class ActivityClient(ClusterConnection connection, ClusterSites 
         var (nodes, poolers) = (connection.GetNodesAsync(cancellationToken), connection.GetPoolersAsync(cancellationToken));
         var stopped = (await nodes).Where(n => n.State is NodeState.Stopped or NodeState.Crashed).Select(n => n.Name);
         var survey = await ActivitySurvey.ReadAsync(sites.Last.Scope, names.Except(stopped), await poolers, cancellationToken);
-        return (survey.Sessions, survey.NodeErrors, survey.PoolerErrors.Select(error => error.Message));
+        return (survey.Sessions, survey.NodeErrors,
+        [
+            .. names.Intersect(stopped).Select(node => $"PostgreSQL on {node} is not running, so it has no sessions"),
+            .. survey.PoolerErrors.Select(error => $"a client address may be that of a pooler: {error.Message}"),
+        ]);
     }
 
     /// <inheritdoc cref="ClientWaitCheckup"/>

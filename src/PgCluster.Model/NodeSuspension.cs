@@ -35,6 +35,9 @@ public sealed record NodeSuspension
     /// <summary>True if Stop-PgClusterNode created the suspension, so that Start-PgClusterNode ends it.</summary>
     public bool EndsAtStart { get; init; }
 
+    /// <summary>True from Stop-PgClusterNode to Start-PgClusterNode. The agent neither starts nor reinitializes the server.</summary>
+    public bool KeepsStopped { get; init; }
+
     /// <summary>The client sessions that remained at the drain timeout; null when sessions were not drained.</summary>
     public IReadOnlyList<ClientSession>? Sessions { get; init => field = ValueList.Of(value); }
 

@@ -41,7 +41,7 @@ Describe 'Every output type' -Tag Cluster {
                     ([string]) { @{ Cluster = $b; ConfigFile = "$TestDrive/pgcluster/$b.toml" }[$property.Name] ?? 'pg02' }
                     { $_.Name -like 'IReadOnlyList*' } { , [Array]::CreateInstance($_.GenericTypeArguments[0], 0) }
                 }
-                $property.SetValue($sample, $value.PSObject.BaseObject)
+                if ($null -ne $value) { $property.SetValue($sample, $value.PSObject.BaseObject) }
             }
 
             $Type.GetProperty('Cluster') ? $sample : ($sample | Add-Member Cluster $b -PassThru)

@@ -69,6 +69,19 @@ Describe 'The remedy restores the cluster after' -Tag Cluster {
         (Get-PgClusterNode $primary).Suspended | Should -BeNullOrEmpty
     }
 
+    It 'a failover and the replacement of a disk, which leave a stopped node alone' {
+        $null = Stop-PgClusterNode $standby -Reason 'new disk' -DrainTimeout 1
+        $null = Invoke-PgFailover
+        (Get-PgClusterNode $standby).State | Should -Be Stopped
+        $data = Get-DataDirectory $standby
+        Move-Item $data "$data.old"
+        Start-Sleep 8
+        $data | Should -Not -Exist
+        Move-Item "$data.old" $data
+        Invoke-Remedy Start-PgClusterNode
+        $first.Evidence | Should -Match 'new disk'
+    }
+
     It 'the primary crashed with a missing library, and a standby was stopped' {
         $null = Suspend-PgCluster 10m 'both faults at once'
         Invoke-PgQuery "ALTER SYSTEM SET shared_preload_libraries = 'missing'"

@@ -89,6 +89,8 @@ Describe 'A cluster that is checked' -Tag Cluster {
         finally {
             $null = Resume-PgCluster
         }
+
+        Test-PgCluster Successor | Should -BeTrue
         (Test-PgCluster -Detailed | Where-Object Name -EQ 'NotSuspended').Status | Should -Be 'Passed'
     }
 

@@ -33,7 +33,8 @@ Describe 'A Windows client (needs Wine, and PowerShell installed as a .NET tool)
         $wine = @(
             '-u', 'XDG_CONFIG_HOME', '-u', 'DOTNET_ROOT_X64', "WINEPREFIX=$root/wine", 'WINEDEBUG=-all', "DOTNET_ROOT=$(ConvertTo-WinePath "$root/dotnet")"
             'DOTNET_EnableWriteXorExecute=0', 'DOTNET_gcConcurrent=0', 'DOTNET_TieredCompilation=0'
-            "PSModulePath=$(ConvertTo-WinePath "$Repository/artifacts/module")", 'PGUSER=postgres', 'POWERSHELL_TELEMETRY_OPTOUT=1', 'POWERSHELL_UPDATECHECK=Off')
+            "PSModulePath=$(ConvertTo-WinePath "$Repository/artifacts/module")", 'PGUSER=postgres', 'PGREQUIREAUTH=password'
+            'POWERSHELL_TELEMETRY_OPTOUT=1', 'POWERSHELL_UPDATECHECK=Off')
         $null = env @wine 'WINEDLLOVERRIDES=mscoree=;mshtml=' wineboot -i 2>&1
         $null = env @wine wine winecfg -v win10 2>&1
 

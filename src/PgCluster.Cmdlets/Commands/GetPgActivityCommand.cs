@@ -24,7 +24,7 @@ public sealed class GetPgActivityCommand : ClusterCmdlet
             await Client.Activity.ListAsync(await NodesNamedAsync(NamesBelow(Name), cancellationToken), cancellationToken);
         foreach (var warning in warnings)
         {
-            pipeline.Warning($"ClientAddress may be that of a pooler: {warning}");
+            pipeline.Warning(warning);
         }
 
         foreach (var session in sessions)

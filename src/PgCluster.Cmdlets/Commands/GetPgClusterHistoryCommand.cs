@@ -55,8 +55,8 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
         var (ofKind, absent) = NamePattern.Select(history, Kind, r => r.Kind);
         foreach (var kind in absent.Except(OperationKindCompleter.All, StringComparer.OrdinalIgnoreCase))
         {
-            pipeline.Warning(
-                $"The history has no entry of kind '{kind}'. It has: {string.Join(", ", history.Select(r => r.Kind).Distinct())}.");
+            var kinds = history.Select(r => r.Kind).Distinct().DefaultIfEmpty("no entries");
+            pipeline.Warning($"The history has no entry of kind '{kind}'. It has: {string.Join(", ", kinds)}.");
         }
 
         var (found, missing) = NamePattern.Select(ofKind.FindAll(r => !(r.StartedAt < Since)), Id, r => r.Id);

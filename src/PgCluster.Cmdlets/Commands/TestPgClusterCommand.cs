@@ -39,6 +39,11 @@ public sealed class TestPgClusterCommand : ClusterCmdlet, ITestCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var checks = await Client.CheckSelectedAsync(Check, ExcludeCheck, cancellationToken);
+        foreach (var unknown in checks.Where(c => !Detailed && c.Reason == Reason.InvalidArgument && Check?.Contains(c.Name) == true))
+        {
+            pipeline.Warning(unknown.InOneLine());
+        }
+
         await Verdict!.WriteAsync(pipeline, $"Cluster {Session}", checks, Detailed ? checks : null);
     }
 }

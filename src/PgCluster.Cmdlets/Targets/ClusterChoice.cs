@@ -64,7 +64,8 @@ internal sealed record ClusterChoice
                 "omit -Connection and -ConfigFile, or pass names instead of objects"),
             _ => throw Refusal(
                 $"{(Name is null ? "the input belongs to" : "-Cluster names")} cluster {origin}, which is not connected",
-                "run Connect-PgCluster for that cluster, or put its file into a configuration folder"),
+                Name?.Contains('*', StringComparison.Ordinal) == true ? $"to use a wildcard, pipe in the output of Get-PgCluster {Name}"
+                    : "run Connect-PgCluster for that cluster, or put its file into a configuration folder"),
         };
     }
 

@@ -37,5 +37,7 @@ public sealed class DeserializedAttribute : ArgumentTransformationAttribute
     private static object? Convert(object? value, Type type) => type is { IsInterface: true, GenericTypeArguments: [var item] }
         ? LanguagePrimitives.ConvertTo(
             (LanguagePrimitives.GetEnumerable(value)?.Cast<object?>() ?? []).Select(Restore).ToArray(), item.MakeArrayType(), null)
+        : value is PSObject time && time.Properties[nameof(DateTimeOffset.UtcTicks)]?.Value is long ticks
+            ? new DateTimeOffset(ticks, TimeSpan.Zero)
         : value is null ? null : LanguagePrimitives.ConvertTo(ObjectOrigins.Unwrap(value), type, null);
 }

@@ -26,6 +26,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         string[] standbys =
             [
                 .. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby))
+                .Where(n => n.Node.Suspended is null || n.AcceptsConnections)
                 .Where(n => Plan.Forced || !StreamsIndirectly(view, n))
                     .Select(n => n.Name)
             ];

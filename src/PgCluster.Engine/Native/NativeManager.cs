@@ -1,5 +1,6 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Native;
 
@@ -67,8 +68,19 @@ internal sealed class NativeManager : IClusterManager
     public Task UntilSuspendedAsync(ClusterScope cluster, ClusterSuspension suspension, CancellationToken cancellationToken) =>
         WatchdogDisarmWait.WaitUntilDisarmedAsync(cluster.Store, cluster.Config, suspension, cluster.Time, cancellationToken);
 
-    public Task<ClusterSuspension?> ResumeAsync(
-        ClusterScope cluster, Func<Task<ClusterSuspension?>> end, CancellationToken cancellationToken) => end();
+    /// <summary>No failover is possible until the leader has armed its watchdog, so this waits for a few of its rounds.</summary>
+    public async Task<ClusterSuspension?> ResumeAsync(
+        ClusterScope cluster, Func<Task<ClusterSuspension?>> end, CancellationToken cancellationToken)
+    {
+        var (ended, began, round) = (await end(), cluster.Time.GetTimestamp(), cluster.Config.Agent.ProbeInterval);
+        while (ended is not null && cluster.Config.Failover.Mode == FailoverMode.Automatic && cluster.Time.GetElapsedTime(began) < 5 * round
+            && await cluster.Store.GetLastLeaderAsync(cancellationToken) is { MayStillRun: true })
+        {
+            await Task.Delay(round / 10, cluster.Time, cancellationToken);
+        }
+
+        return ended;
+    }
 
     public ManagerStep? SuspendNodeStep(ClusterScope cluster, string node) => null;
 

@@ -174,6 +174,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True in maintenance mode. A server that is down stays down, because the operator may have stopped it.</summary>
     public bool Suspended { get; init; }
 
+    /// <summary>True after Stop-PgClusterNode. The operator may be moving or replacing the data directory.</summary>
+    public bool IsKeptStopped { get; init; }
+
     /// <summary>True while this node has promised a leader that cannot reach etcd not to elect another one (failsafe).</summary>
     public bool Promised { get; init; }
 
@@ -226,7 +229,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
 internal static class NodeRule
 {
     public static NodeAction Decide(NodeSituation s) =>
-        s.Job is null ? WithoutJob(s)
+        s.Job is null ? UnlessKeptStopped(s, WithoutJob(s))
         : WhyJobIsObsolete(s) is not null ? NodeAction.CancelJob
         : s.Job.OnlyStarts() ? DuringStart(WithoutJob(s))
 
@@ -281,6 +284,9 @@ internal static class NodeRule
         }
         && (s.IsSuperseded || s.IsBeingFenced
             || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
+
+    private static NodeAction UnlessKeptStopped(NodeSituation s, NodeAction action) =>
+        s is { IsKeptStopped: true, Server.PostmasterPid: 0 } && action is NodeAction.Start or NodeAction.Rejoin ? NodeAction.None : action;
 
     private static NodeAction WithoutJob(NodeSituation s) =>
         s.IsBeingReleased ? NodeAction.Release

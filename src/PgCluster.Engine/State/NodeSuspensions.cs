@@ -54,6 +54,15 @@ internal static class NodeSuspensions
         await lease.AbandonAsync();
     }
 
+    /// <summary>Stores a suspension for the rest of its duration, or deletes the record if that is over.</summary>
+    public static Task UpdateAsync(IClusterStore store, NodeSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var left = suspension.Until - time.GetUtcNow();
+        return left <= TimeSpan.FromSeconds(1)
+            ? DeleteAsync(store, suspension.Name, cancellationToken)
+            : PutAsync(store, suspension, left, cancellationToken);
+    }
+
     /// <summary>Removes a suspension and leaves no trace in the history; false when there was none.</summary>
     public static Task<bool> DeleteAsync(IClusterStore store, string node, CancellationToken cancellationToken) =>
         store.DeleteAsync(StoreKeys.SuspendedNodes + node, cancellationToken);

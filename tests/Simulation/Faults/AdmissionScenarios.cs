@@ -96,6 +96,9 @@ internal static class AdmissionScenarios
     {
         await scene.Cluster.Operator.SuspendAsync(new() { Node = scene.Victim.Name, Drain = true, ShutDown = true });
         await scene.Victim.ReloadAgentAsync();
+        await scene.Cluster.Operator.FailOverAsync(new());
+        await scene.WaitAsync(Seconds(5), Seconds(6));
+        await HostFaults.WhileOffAsync(scene.Victim, async () => await scene.WaitAsync(Seconds(1), Seconds(2)));
         await scene.WaitAsync(Seconds(20), Seconds(30));
         if (scene.Victim.Server.Postmaster is not null)
         {

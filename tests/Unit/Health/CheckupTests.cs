@@ -149,6 +149,13 @@ public sealed class CheckupTests
         { "PoolerPausable", CheckStatus.Failed, WithPooler(Changed(p => p with { Obstacle = "a client replicates through it" })) },
         { "PoolerActive", CheckStatus.Warning, WithPooler(Changed(p => p with { State = PoolerState.Paused })) },
         {
+            "PoolerActive", CheckStatus.Warning,
+            WithPooler(Changed(p => p with
+            {
+                State = PoolerState.Paused, Lease = new() { Id = "1", Pooler = p.Name, CreatedAt = default, ExpiresAt = default },
+            }))
+        },
+        {
             "PoolSize", CheckStatus.Warning,
             AndLimit(100, WithPooler(Changed(p => p with { MostServers = 60 }), Changed(p => p with { MostServers = 41 })))
         },

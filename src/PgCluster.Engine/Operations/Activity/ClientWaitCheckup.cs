@@ -58,7 +58,7 @@ internal static class ClientWaitCheckup
             {
                 yield return new(Name, queued > 0 || waiters.Count >= PileUp ? CheckStatus.Failed : CheckStatus.Warning,
                     $"{(blocker is null ? $"a prepared transaction on {node.Key}" : $"{Describe(blocker)},")} blocks {waiters.Count} "
-                    + $"sessions{(queued > 0 ? $", and {queued} clients queue at the poolers" : "")}; "
+                    + $"session{(waiters.Count == 1 ? "" : "s")}{(queued > 0 ? $", and {queued} clients queue at the poolers" : "")}; "
                     + $"pid {waiters[0].Pid} is waiting for {waiters[0].Lock}",
                     blocker is null
                         ? "find it in pg_prepared_xacts, and have its transaction manager commit it or roll it back"

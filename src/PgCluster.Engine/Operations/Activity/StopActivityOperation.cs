@@ -52,7 +52,7 @@ internal sealed class StopActivityOperation(ClusterScope cluster, StopActivityRe
         var session = sessions.FirstOrDefault(s => id.StartsWith(s.SessionId, AnyCase) || s.Id.StartsWith($"{id}:", AnyCase));
         return (session, session switch
         {
-            null => $"session {id} does not exist",
+            null => $"session {id} does not exist, or is a system process",
             _ when !request.Force && !session.Id.StartsWith(id, AnyCase) =>
                 $"{session} has finished or begun a transaction since it was listed, and is stopped only with -Force",
             { AwaitsStandby: true } when request.Cancel =>

@@ -274,7 +274,8 @@ internal static class Checkup
         if (facts.Consensus is not { } consensus)
         {
             yield return new(
-                "Consensus", CheckStatus.Failed, "the votes of the health observers cannot be read", "restore access to etcd",
+                "Consensus", CheckStatus.Failed, "the votes of the health observers cannot be read",
+                facts.View.Store.HasQuorum ? "repeat the check, because a request to etcd failed or timed out" : "restore access to etcd",
                 Reason.StoreUnavailable);
             yield break;
         }
@@ -346,7 +347,8 @@ internal static class Checkup
         {
             yield return new(
                 "NodeInService", CheckStatus.Warning, $"{node.Name} is {node.Node.Suspended}",
-                $"run Resume-PgClusterNode {node.Name} to return it to service")
+                $"run {(node.Node.State == NodeState.Stopped ? "Start-PgClusterNode" : "Resume-PgClusterNode")} {node.Name} "
+                + "to return it to service")
             { Node = node.Name };
         }
     }

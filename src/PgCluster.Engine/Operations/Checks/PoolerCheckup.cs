@@ -62,10 +62,11 @@ internal static class PoolerCheckup
                 "fix that first; until then a planned failover is refused, or this pooler's clients see errors", Reason.PreflightFailed);
         }
 
-        foreach (var pooler in known.Where(p => p is { State: PoolerState.Paused, Lease: null }))
+        foreach (var pooler in known.Where(p => p.State == PoolerState.Paused))
         {
+            // A pause with a lease was requested, and expires.
             yield return new(
-                "PoolerActive", pooler.ClientsWaiting > 0 ? CheckStatus.Failed : CheckStatus.Warning,
+                "PoolerActive", pooler is { Lease: null, ClientsWaiting: > 0 } ? CheckStatus.Failed : CheckStatus.Warning,
                 $"pooler {pooler.Name} is paused, and its clients are waiting: {pooler.Evidence}",
                 $"run Resume-PgPooler {pooler.Name} unless the pause is still needed");
         }

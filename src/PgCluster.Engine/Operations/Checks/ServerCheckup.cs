@@ -12,7 +12,10 @@ internal static class ServerCheckup
         : view.Nodes.Where(n => n is { AcceptsConnections: false, Postgres.RefusesAgent: false } && !Remedies.NeedsPrimary(view, n))
             .OrderBy(n => n.Name != view.LastLeader?.Node)
             .Select(n => new PreflightCheck(
-                Name, CheckStatus.Failed, $"{n.Name} is {n.Node.State}: {n.Report?.LastFailure ?? n.Node.Evidence}",
-                Remedies.ForNode(view, n), Reason.PostgresUnavailable)
+                Name, CheckStatus.Failed, Describe(n), Remedies.ForNode(view, n), Reason.PostgresUnavailable)
             { Node = n.Name });
+
+    private static string Describe(NodeObservation node) => node is { Report.LastFailure: null, Node.Suspended: { } suspension }
+        ? $"{node.Name} is {node.Node.State}, and {suspension}"
+        : $"{node.Name} is {node.Node.State}: {node.Report?.LastFailure ?? node.Node.Evidence}";
 }

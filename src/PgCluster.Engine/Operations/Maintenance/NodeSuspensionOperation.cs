@@ -34,7 +34,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     public OperationPlan Decide(ClusterView view) => CreatePlan(NodeSuspensionChecks.Assess(view, request, Config), () =>
     {
         var server = view.Nodes.First(n => n.Name == request.Node);
-        if ((request.HandsOver && view.Nodes.Count == 1) || (request.ShutDown && server.Postgres is { PostmasterPid: 0 }))
+        var isDown = server is { Postgres.PostmasterPid: 0, Node.Job: null };
+        if ((request.HandsOver && view.Nodes.Count == 1) || (request.ShutDown && isDown && view.Primary is null))
         {
             return;
         }
@@ -77,7 +78,9 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         {
             Step("shutdown", $"shut down PostgreSQL on {node}", [node], CheckpointTimeout, Guarded(async ct =>
             {
-                await Peers.Node(node).StopServerAsync(Token, ct);
+                Details = Details! with { KeepsStopped = true };
+                await NodeSuspensions.UpdateAsync(Store, Details with { Sessions = null }, Time, ct);
+                await (isDown ? Task.CompletedTask : Peers.Node(node).StopServerAsync(Token, ct));
                 return "PostgreSQL is stopped";
             }));
         }
@@ -149,6 +152,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             Until = since + request.Length,
             HandsOver = request.HandsOver,
             EndsAtStart = request.ShutDown,
+            KeepsStopped = _before?.KeepsStopped == true,
         };
         await NodeSuspensions.PutAsync(Store, suspension, request.Length, cancellationToken);
         Details = suspension;
@@ -157,9 +161,9 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
 
     private async Task<string> PutBackAsync(CancellationToken cancellationToken)
     {
-        if (_before is { } before && (before.Until is null || before.Until > Time.GetUtcNow() + TimeSpan.FromSeconds(1)))
+        if (_before is { } before)
         {
-            await NodeSuspensions.PutAsync(Store, before, before.Until - Time.GetUtcNow(), cancellationToken);
+            await NodeSuspensions.UpdateAsync(Store, before, Time, cancellationToken);
             return $"restored the previous state: {before}";
         }
 

@@ -32,6 +32,7 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
         var (view, suspended) = (await Observer.ObserveAsync(cancellationToken), await Observer.SuspendedAsync(cancellationToken));
         var down = view.Nodes.Where(n => request.Nodes.Contains(n.Name) && !n.AcceptsConnections).ToList();
         string[] starting = [.. down.Select(n => n.Name)];
+        string[] kept = [.. request.Nodes.Where(name => suspended.GetValueOrDefault(name)?.KeepsStopped == true)];
         string[] resuming = [.. request.Nodes.Where(name => suspended.GetValueOrDefault(name)?.EndsAtStart == true)];
         PreflightCheck[] checks =
         [
@@ -40,6 +41,7 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
         ];
         return CreatePlan(view.Judged(OperationKinds.StartNode, checks) with { Node = string.Join(",", starting.Union(resuming)) }, () =>
         {
+            Step("allow", "let the agent manage the server again", kept, Options.LockTimeout, ct => AllowAsync(kept, ct), lasting: true);
             Step("start", "start PostgreSQL, and wait until it accepts connections", starting, request.Timeout,
                 async ct => string.Join("; ", await Task.WhenAll(starting.Select(node => StartAsync(node, ct)))), lasting: true);
             Step("return", "return to service", resuming, Options.LockTimeout, async ct =>
@@ -53,6 +55,16 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
     private static PreflightCheck LacksPrimary(ClusterView view, NodeObservation node) => new(
         "Leader", CheckStatus.Failed, $"{node.Name} can only rejoin as a standby, and there is no primary", Remedies.ForNoCandidate(view),
         Reason.NoPrimary);
+
+    private async Task<string> AllowAsync(string[] nodes, CancellationToken cancellationToken)
+    {
+        foreach (var suspension in (await NodeSuspensions.ReadAsync(Store, cancellationToken)).Values.Where(s => nodes.Contains(s.Name)))
+        {
+            await NodeSuspensions.UpdateAsync(Store, suspension with { KeepsStopped = false }, Time, cancellationToken);
+        }
+
+        return "";
+    }
 
     private async Task<string> StartAsync(string node, CancellationToken cancellationToken)
     {

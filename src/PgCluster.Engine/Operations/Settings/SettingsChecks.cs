@@ -19,7 +19,7 @@ internal static class SettingsChecks
                 "SettingsAgent", CheckStatus.Failed, node.Value.Message, node.Value.Remedy ?? "upgrade the agent", node.Value.Reason)
         : needsAll || node.Key == primary
             ? new("SettingsAgent", CheckStatus.Failed, $"this change needs the configuration of {node.Key}: {node.Value.Message}",
-                "restore the node, or remove it from the cluster", node.Value.Reason)
+                "start the node (Start-PgClusterNode), or remove it from the cluster", node.Value.Reason)
         : new("SettingsAgent", CheckStatus.Warning, $"the change was not tested on {node.Key}: {node.Value.Message}",
             "its agent applies the change before it next starts PostgreSQL"));
 
