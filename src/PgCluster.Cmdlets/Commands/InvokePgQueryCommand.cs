@@ -36,6 +36,7 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
 
     /// <summary>The <c>statement_timeout</c>, such as <c>30s</c>. The default is the server's.</summary>
     [Parameter]
+    [Alias("TimeoutSec")]
     [Duration]
     public TimeSpan? Timeout { get; set; }
 
