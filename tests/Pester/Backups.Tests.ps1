@@ -62,7 +62,7 @@ Describe 'orders' { It 'has its rows' { psql -XAt -h $Server.Host -p $Server.Por
             foreach (`$env:ROWS in 99, 100) {
                 (Test-PgBackup -PesterPath '$TestDrive/Orders.Tests.ps1' -ConfigFile '$($playground.ConfigFile)' -ErrorAction Ignore).Error ?? 'passed'
             }
-"@ | Should -Match '(?s)^0 of 1 Pester tests passed: orders.has its rows\s+passed$'
+"@ | Should -Match '(?s)^WARNING: .* 1 of 1 checks failed.*\n0 of 1 Pester tests passed: orders.has its rows\s+passed$'
     }
 
     It 'have commands with the same results' {

@@ -91,7 +91,7 @@ BeforeDiscovery {
         'Wait-PgOperation'      = 'ConfigFile', 'Connection', 'Id'
         'Get-PgActivity'        = 'ConfigFile', 'Connection', 'Name'
         'Stop-PgActivity'       = 'Cancel', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Id', 'Reason', 'WhatIf'
-        'Invoke-PgQuery'        = 'ConfigFile', 'Confirm', 'Connection', 'Credential', 'Database', 'Node', 'Parameter', 'Query', 'WhatIf'
+        'Invoke-PgQuery'        = 'ConfigFile', 'Confirm', 'Connection', 'Credential', 'Database', 'Node', 'Parameter', 'Query', 'Timeout', 'WhatIf'
         'Start-PgClusterNode'   = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'Reason', 'Timeout', 'WhatIf'
         'Stop-PgClusterNode'    = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'WhatIf'
         'Watch-PgCluster'       = 'ConfigFile', 'Connection'

@@ -319,9 +319,9 @@ Describe 'Bad input to a switchover' -Tag Cluster {
     It 'is refused for a URI that cannot be read, and says which' {
         $failure = Get-RefusalOf $pair { New-PgSwitchover nonsense $new }
         Get-IdOf $failure | Should -Be 'InvalidArgument'
-        "$failure" | Should -Match 'check SourceUri.*postgresql://user@host:port/database'
+        "$failure" | Should -Match '^SourceUri: .*postgresql://user@host:port/database'
         $failure.TargetObject | Should -Be 'SourceUri'
-        "$(Get-RefusalOf $pair { New-PgSwitchover $old 'postgresql://me:secret@h/a/b' })" | Should -Match '^(?!.*secret).*check TargetUri'
+        "$(Get-RefusalOf $pair { New-PgSwitchover $old 'postgresql://me:secret@h/a/b' })" | Should -Match '^TargetUri: (?!.*secret)'
     }
 
     It 'is refused for the same database twice' {

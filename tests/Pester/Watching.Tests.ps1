@@ -211,14 +211,14 @@ Describe 'A cluster that is watched' -Tag Cluster {
     }
 
     It 'says once when servers cannot be asked from here, and goes on' {
-        $stranger = Connect-PgCluster $playground.ConfigFile -Option @{ 'postgres.database' = 'nothing_of_that_name' }
+        $stranger = Connect-PgCluster $playground.ConfigFile -Option @{ 'postgres.user' = 'nothing_of_that_name' }
         try {
             $shell = [powershell]::Create()
             [void]$shell.AddScript('param($path, $session) Import-Module $path; Watch-PgPrimary -Connection $session').AddParameter('path', $path).AddParameter('session', $stranger)
             $seen = [Management.Automation.PSDataCollection[psobject]]::new()
             [void]$shell.BeginInvoke([Management.Automation.PSDataCollection[psobject]]$null, $seen)
             Wait-Until { $shell.Streams.Warning.Count -ge 1 } 'the warning'
-            $shell.Streams.Warning[0].Message | Should -Match 'refuses the login.*nothing_of_that_name'
+            $shell.Streams.Warning[0].Message | Should -Match 'refuses the login.*password'
             $seen.Count | Should -Be 1
             $shell.InvocationStateInfo.State | Should -Be 'Running'
             $shell.Stop()
