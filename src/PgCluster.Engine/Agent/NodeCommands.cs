@@ -127,6 +127,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             {
                 await FinishStopAsync(cancellationToken);
             }
+            else if (await IsKeptStoppedAsync(cancellationToken))
+            {
+                return;
+            }
 
             // Do not use the caller's token: if the caller dies now, the server must not be left configured as a standby but down. The
             // return timer stays armed until this is done.
@@ -197,6 +201,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         return await _node.Server.Setup.DiscardNewAsync(operation.Id, cancellationToken);
     }
+
+    /// <summary>An older client also asks a node to follow that Stop-PgClusterNode has stopped.</summary>
+    private async Task<bool> IsKeptStoppedAsync(CancellationToken cancellationToken) => _node.Status is null or { PostmasterPid: 0 }
+        && (await NodeSuspensions.ReadAsync(_node.Store, cancellationToken)).GetValueOrDefault(Name)?.KeepsStopped == true;
 
     /// <summary>A shutdown checkpoint waits until every WAL sender has written all WAL to its socket, whose buffer may be full.</summary>
     private string[] LaggingNodes(PostgresStatus status, string target) =>

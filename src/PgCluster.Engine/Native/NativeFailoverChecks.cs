@@ -134,9 +134,12 @@ internal static class NativeFailoverChecks
             return new("EveryCommitVouchedFor", CheckStatus.Passed, proof.Evidence);
         }
 
+        var timeline = view.Nodes.FirstOrDefault(n => n.Name == target)?.Node.Timeline;
+        var newer = view.Nodes.Where(n => n.Postgres?.Timeline > timeline)
+            .Select(n => $"; {n.Name} has a later timeline than {target}, so save its data directory if you need those commits");
         var paused = view.Nodes.FirstOrDefault(n => n.Postgres is { ReplayPaused: true } && quorum.Judge(n.Name).IsComplete);
         return new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed,
-            proof?.Risk ?? "no standby can be promoted",
+            (proof?.Risk ?? "no standby can be promoted") + string.Concat(newer),
             paused is not null
                 ? $"{paused.Name} has every commit: run SELECT pg_wal_replay_resume() there, and fail over to it"
                 : "start the missing nodes, choose the standby with the most WAL, or pass -AllowDataLoss to accept the loss of "

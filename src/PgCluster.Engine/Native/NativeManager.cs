@@ -73,10 +73,18 @@ internal sealed class NativeManager : IClusterManager
         ClusterScope cluster, Func<Task<ClusterSuspension?>> end, CancellationToken cancellationToken)
     {
         var (ended, began, round) = (await end(), cluster.Time.GetTimestamp(), cluster.Config.Agent.ProbeInterval);
-        while (ended is not null && cluster.Config.Failover.Mode == FailoverMode.Automatic && cluster.Time.GetElapsedTime(began) < 5 * round
-            && await cluster.Store.GetLastLeaderAsync(cancellationToken) is { MayStillRun: true })
+        try
         {
-            await Task.Delay(round / 10, cluster.Time, cancellationToken);
+            while (ended is not null && cluster.Config.Failover.Mode == FailoverMode.Automatic
+                && cluster.Time.GetElapsedTime(began) < 5 * round
+                && await cluster.Store.GetLastLeaderAsync(cancellationToken) is { MayStillRun: true })
+            {
+                await Task.Delay(round / 10, cluster.Time, cancellationToken);
+            }
+        }
+        catch (PgClusterException)
+        {
+            // Maintenance mode has ended, and an error would tell the caller the opposite.
         }
 
         return ended;

@@ -19,6 +19,7 @@ internal static class AdmissionScenarios
         new(Manual, new("forced-failover-beside-an-unguarded-primary", scene => ForceAsync(scene, []))),
         new(Manual, new("forced-failover-to-a-standby-that-is-cut-off", scene => ForceAsync(scene, [scene.Cluster["pg2"]]))),
         new(ClusterSetup.Shipped(2), new("forced-failover-to-the-last-leader", RevertNewPrimaryAsync) { DestroysState = true }),
+        new(Shipped, new("forced-failover-behind-a-former-primary", RevertThirdPrimaryAsync) { DestroysState = true }),
         new(
             Manual with { Config = Manual.Config with { Nodes = [.. Manual.Config.Nodes.Select(BarThird)] } },
             new("forced-failover-behind-a-no-failover-standby", LoseSuccessorAsync) { DestroysState = true }),
@@ -78,6 +79,20 @@ internal static class AdmissionScenarios
         });
     }
 
+    /// <summary>Two nodes return as former primaries, and the only standby has an earlier timeline than one of them.</summary>
+    private static async Task RevertThirdPrimaryAsync(Scene scene)
+    {
+        var old = scene.Cluster.Nodes.ToDictionary(node => node, node => node.Server.Files with { });
+        await LosePrimaryAsync(_ => LosePrimaryAsync(_ => LosePrimaryAsync(last => Task.FromResult(last.Server.Disk.Files = old[last]))));
+
+        async Task LosePrimaryAsync(Func<Node, Task> meanwhile)
+        {
+            await scene.WaitAsync(Seconds(25), Seconds(26));
+            var primary = scene.Cluster.Nodes.Single(node => node.Server.AcceptsWrites);
+            await HostFaults.WhileOffAsync(primary, () => meanwhile(primary));
+        }
+    }
+
     private static NodeConfig BarThird(NodeConfig node) => node with { NoFailover = node.Name == "pg3" };
 
     /// <summary>Only the third node follows the new primary to its timeline.</summary>
@@ -98,13 +113,19 @@ internal static class AdmissionScenarios
         await scene.Victim.ReloadAgentAsync();
         await scene.Cluster.Operator.FailOverAsync(new());
         await scene.WaitAsync(Seconds(5), Seconds(6));
+        await scene.Cluster.Operator.RunAsync(async (scope, _) =>
+        {
+            await using var held = await scope.Store.AcquireLockAsync(
+                new StoreKeys(scope.Config.Etcd.PrimaryKey).Lock, LockHolder.FromJson(""), Seconds(30), Seconds(1), default);
+            var primary = scene.Cluster.Nodes.Single(node => node.Server.AcceptsWrites).Name;
+            await scope.Peers.Node(scene.Victim.Name)
+                .FollowAsync(new("older client", held.Key, held.CreateRevision), new(primary, primary, 5432), default);
+            return true;
+        });
+        ExpectStopped();
         await HostFaults.WhileOffAsync(scene.Victim, async () => await scene.WaitAsync(Seconds(1), Seconds(2)));
         await scene.WaitAsync(Seconds(20), Seconds(30));
-        if (scene.Victim.Server.Postmaster is not null)
-        {
-            scene.World.Fail("a server that the operator stopped is running");
-        }
-
+        ExpectStopped();
         await scene.Cluster.Operator.RunAsync(async (scope, _) =>
         {
             var start = new StartOperation(scope, new([scene.Victim.Name], Seconds(60), "", "dba"));
@@ -114,6 +135,14 @@ internal static class AdmissionScenarios
         if (scene.Victim.Server.Postmaster is null)
         {
             scene.World.Fail("a server that the operator started is down");
+        }
+
+        void ExpectStopped()
+        {
+            if (scene.Victim.Server.Postmaster is not null)
+            {
+                scene.World.Fail("a server that the operator stopped is running");
+            }
         }
     }
 

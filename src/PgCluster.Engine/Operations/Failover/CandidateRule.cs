@@ -20,9 +20,9 @@ internal static class CandidateRule
     public static IReadOnlyList<CandidateVerdict> Judge(
         IReadOnlyList<NodeObservation> nodes, NodeObservation? primary, bool forced, long maxLagBytes)
     {
-        // A standby that may never be promoted must not exclude the others. The commit quorum accounts for its WAL.
+        // A node that may never be promoted must not exclude the others. The commit quorum accounts for its WAL.
         var newestTimeline = nodes.Where(n => !IsPrimary(n, primary) && !n.Node.NoFailover && n.Postgres?.ApplyDelayMs is not > 0)
-            .Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
+            .Where(n => n.Node.Role != NodeRole.Primary).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
         var judged = nodes.Select(n => (Node: n, Objections: Objections(n, primary, forced, maxLagBytes, newestTimeline))).ToArray();
         var ranked = judged.Where(j => j.Objections.Count == 0).Select(j => j.Node)
             .OrderBy(n => RankingKeyOf(n, forced), NodePreference.InPlaceOf(primary?.Node.FailureDomain))

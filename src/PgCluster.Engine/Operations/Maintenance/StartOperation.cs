@@ -31,6 +31,7 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
 
         var (view, suspended) = (await Observer.ObserveAsync(cancellationToken), await Observer.SuspendedAsync(cancellationToken));
         var down = view.Nodes.Where(n => request.Nodes.Contains(n.Name) && !n.AcceptsConnections).ToList();
+        var empty = down.FindAll(n => n.Postgres?.Data == DataDirectoryState.Empty);
         string[] starting = [.. down.Select(n => n.Name)];
         string[] kept = [.. request.Nodes.Where(name => suspended.GetValueOrDefault(name)?.KeepsStopped == true)];
         string[] resuming = [.. request.Nodes.Where(name => suspended.GetValueOrDefault(name)?.EndsAtStart == true)];
@@ -38,6 +39,7 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
         [
             CommonChecks.Quorum(view), .. request.Nodes.Select(name => CommonChecks.NodeKnown(view, name)), .. down.Select(AgentCheck),
             .. down.TrueForAll(n => Remedies.NeedsPrimary(view, n)) ? down.Select(n => LacksPrimary(view, n)) : [],
+            .. empty.Count > 0 && await Suspension.ReadAsync(Store, cancellationToken) is not null ? empty.Select(LacksData) : [],
         ];
         return CreatePlan(view.Judged(OperationKinds.StartNode, checks) with { Node = string.Join(",", starting.Union(resuming)) }, () =>
         {
@@ -55,6 +57,10 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
     private static PreflightCheck LacksPrimary(ClusterView view, NodeObservation node) => new(
         "Leader", CheckStatus.Failed, $"{node.Name} can only rejoin as a standby, and there is no primary", Remedies.ForNoCandidate(view),
         Reason.NoPrimary);
+
+    private static PreflightCheck LacksData(NodeObservation node) => new(
+        "NotSuspended", CheckStatus.Failed, $"{node.Name} has no data, and its agent takes no base backup in maintenance mode",
+        $"run Repair-PgClusterNode {node.Name} or Resume-PgCluster first");
 
     private async Task<string> AllowAsync(string[] nodes, CancellationToken cancellationToken)
     {
