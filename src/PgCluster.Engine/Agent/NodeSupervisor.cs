@@ -54,7 +54,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var (check, fitness, rejoin) = (new PrimaryStartCheck(_node, directory), new LeaderFitness(_node), new NodeRejoin(_node));
         var stepDown = new NodeStepDown(_node);
         var start = new ServerStart(_node, stepDown);
-        var (acquisition, voter, failsafe) = (new LeaseAcquisition(_node, stepDown), new NodeVoter(_node), new NodeFailsafe(_node));
+        var (voter, failsafe) = (new NodeVoter(_node), new NodeFailsafe(_node));
+        var acquisition = new LeaseAcquisition(_node, stepDown, voter);
         var election = new NodeElection(_node, voter);
         var leader = new NodeLeader(_node, acquisition, synchronous, check, stepDown, start);
         var recovery = new PrimaryRecovery(_node, leader, stepDown, start, check);

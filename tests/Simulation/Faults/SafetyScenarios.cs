@@ -53,6 +53,7 @@ internal static class SafetyScenarios
         new(Shipped, new("command-after-the-lock-has-expired", CommandWithoutLockAsync)),
         new(Shipped, new("winner-stalls-before-it-acquires-the-lease", StallWinnerAsync)),
         new(Shipped, new("voter-stalls-while-the-old-primary-runs", StallVoterAsync)),
+        new(ClusterSetup.Shipped(2).WithBackups(), new("restore-beside-a-stalled-leader", RestoreBesideStalledLeaderAsync)),
         new(Shipped.WithBackups(), new("restoring-node-lost-after-the-decision", LoseRestoringNodeAsync)),
         new(Restarting, new("primary-reboots-with-an-old-disk", RebootWithOldDiskAsync) { DestroysState = true }),
         new(OnlyTtl, new("failover-forced-while-the-lease-is-held", scene => NetworkFaults.CutOffAsync(
@@ -140,5 +141,24 @@ internal static class SafetyScenarios
         await scene.UntilAsync(() => scene.Cluster.Etcd.Get(StoreKeys.Restore) is not null);
         await HostFaults.WhileOffAsync(scene.Victim, scene.HoldAsync);
         await restore;
+    }
+
+    /// <summary>The primary commits alone, so no standby replaces it, and it continues to acknowledge commits.</summary>
+    private static async Task RestoreBesideStalledLeaderAsync(Scene scene)
+    {
+        var (target, standby, stall) = (scene.Cluster.Ledger.Latest!.Start, scene.Others.Single(), Task.CompletedTask);
+        scene.Cluster.Repository.Archive(scene.Victim.Server.Files.Wal);
+        await HostFaults.WhileOffAsync(standby, async () =>
+        {
+            await scene.WaitAsync(Seconds(25), Seconds(26));
+            stall = scene.WhileAsync("agent-and-watchdog-stalled", async () => await scene.WaitAsync(Seconds(60), Seconds(61)));
+        });
+        await scene.WaitAsync(Seconds(20), Seconds(21));
+        if (await scene.Cluster.Operator.RestoreAsync(target) != OperationOutcome.Succeeded)
+        {
+            scene.World.Fail("the restore did not complete after the old primary had stopped");
+        }
+
+        await stall;
     }
 }

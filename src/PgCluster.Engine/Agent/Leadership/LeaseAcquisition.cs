@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>The only path to the leader lease. It also maintains the <see cref="ClusterRecord"/>, which a new term may change.</summary>
-internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown stepDown)
+internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown stepDown, NodeVoter voter)
 {
     /// <summary>Adds the facts that apply to every claim, and asks <see cref="LeaseAdmission"/>. Call it with the gate.</summary>
     public async Task<LeaseAdmission> AdmitAsync(LeaseRequest request, CancellationToken cancellationToken)
@@ -15,6 +15,7 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         node.Promises.Observe(state);
         var admission = LeaseAdmission.Decide(request with
         {
+            LastLeaderSighting = request.LastLeaderSighting ?? await FindReplacedPrimaryAsync(state, cancellationToken),
             WatchdogFault = await node.Guard.FindFaultAsync(node.Lease.Enforced ? request.Server.PostmasterPid : 0, cancellationToken),
             IsSteppingDown = !stepDown.Unfinished.IsCompleted,
             LeaderIsSilent =
@@ -61,6 +62,13 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
             node.ApplyPolicy(policy);
         }
     }
+
+    /// <summary>A restore holds no election, so nothing else detects a primary that its agent and watchdog have failed to stop.</summary>
+    private async Task<string?> FindReplacedPrimaryAsync(ClusterState state, CancellationToken cancellationToken) =>
+        state is { Restore: { } restore, LastLeader: { Left: null } last } && restore.IsPending(last) && last.Node != node.Self.Name
+            && await voter.RunsAsPrimaryAsync(last.Node, cancellationToken)
+            ? $"PostgreSQL on {last.Node} still runs with the data from before the restore; stop it"
+            : null;
 
     /// <summary>The write that creates or updates the record; none if it is current.</summary>
     private StoreOperation[] Record(ClusterState state, PostgresStatus server, IReadOnlyDictionary<string, string> policy)

@@ -81,7 +81,7 @@ internal sealed class NodeVoter(NodeContext node)
     }
 
     /// <summary>A server that responds counts as a primary, unless its agent reports that it is read-only.</summary>
-    private async Task<bool> RunsAsPrimaryAsync(string name, CancellationToken cancellationToken)
+    public async Task<bool> RunsAsPrimaryAsync(string name, CancellationToken cancellationToken)
     {
         var timeout = node.Config.Failover.HealthCheckTimeout / 2;
         var responds = node.PostgresAnswersAsync(name, timeout, cancellationToken);
