@@ -62,6 +62,7 @@
         'New-PgClusterConfig'
         'New-PgPlayground'
         'New-PgSwitchover'
+        'Remove-PgBackup'
         'Remove-PgClusterAccess'
         'Remove-PgClusterNode'
         'Remove-PgPlayground'

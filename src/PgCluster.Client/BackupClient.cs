@@ -26,17 +26,29 @@ internal sealed class BackupClient(ClusterConnection connection, ClusterSites si
         await (await BackupsAsync(cancellationToken)).TestAsync(node, label, check, progress, cancellationToken);
 
     /// <inheritdoc cref="ClusterBackups.FindLostWritesAsync"/>
-    /// <param name="node">Null for the former primary of the last automatic or forced failover.</param>
+    /// <param name="node">Null for the former primary of the history entry.</param>
+    /// <param name="id">The history entry of a failover or a restore; null for the node's last loss, or the last failover.</param>
     public async Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
-        string? node, IProgress<string>? progress, CancellationToken cancellationToken)
+        string? node, IProgress<string>? progress, CancellationToken cancellationToken, string? id = null)
     {
         var backups = await BackupsAsync(cancellationToken);
-        node ??= (await connection.GetHistoryAsync(cancellationToken)).FirstOrDefault(MayHaveLostWrites)?.OldPrimary
-            ?? throw new PgClusterException(Reason.InvalidArgument, "the history has no automatic or forced failover")
+        if (node is not null && id is null)
+        {
+            return await backups.FindLostWritesAsync(node, null, progress, cancellationToken);
+        }
+
+        var history = await connection.GetHistoryAsync(cancellationToken);
+        var entry = history.FirstOrDefault(report => id is null ? MayHaveLostWrites(report) : report.Id == id && HasForked(report))
+            ?? throw new PgClusterException(
+                Reason.InvalidArgument, $"the history has no automatic or forced failover{(id is null ? "" : $" or restore with id {id}")}")
             {
-                Remedy = "specify the node that discarded the commits",
+                Remedy = "choose an entry of Get-PgClusterHistory, or specify only the node that discarded the commits",
             };
-        return await backups.FindLostWritesAsync(node, progress, cancellationToken);
+        node ??= entry.Kind == OperationKinds.Restore ? entry.Node! : entry.OldPrimary!;
+        return await backups.FindLostWritesAsync(node, entry.Timeline > 0 ? entry.Timeline : null, progress, cancellationToken);
+
+        static bool HasForked(OperationReport report) => report.Timeline > 0
+            && (MayHaveLostWrites(report) || report is { Kind: OperationKinds.Restore, Outcome: not OperationOutcome.RolledBack });
 
         static bool MayHaveLostWrites(OperationReport report) =>
             report is { Kind: OperationKinds.Takeover } or { Kind: OperationKinds.Failover, Forced: true }
@@ -47,6 +59,16 @@ internal sealed class BackupClient(ClusterConnection connection, ClusterSites si
     public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(
         CancellationToken cancellationToken) =>
         await (await BackupsAsync(cancellationToken)).CompleteRestoreAsync(cancellationToken);
+
+    /// <inheritdoc cref="ClusterBackups.RemoveSideServersAsync"/>
+    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> RemoveSideServersAsync(
+        CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).RemoveSideServersAsync(cancellationToken);
+
+    /// <inheritdoc cref="ClusterBackups.RemoveAsync"/>
+    public async Task<BackupRemoval?> RemoveAsync(
+        string label, Func<BackupRemoval, Task<bool>> confirm, CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).RemoveAsync(label, confirm, cancellationToken);
 
     private async Task<ClusterBackups> BackupsAsync(CancellationToken cancellationToken)
     {

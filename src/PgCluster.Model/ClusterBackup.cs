@@ -22,6 +22,9 @@ public sealed record ClusterBackup
     /// <summary>The type of the backup.</summary>
     public BackupType Type { get; init; }
 
+    /// <summary>The label of the backup on which this one depends; null for a full backup.</summary>
+    public string? Prior { get; init; }
+
     /// <summary>When the backup began.</summary>
     public DateTimeOffset StartedAt { get; init; }
 
@@ -88,6 +91,23 @@ public sealed record RestorableRange
 
     /// <inheritdoc/>
     public override string ToString() => $"{From:u} to {To:u} on timeline {Timeline}";
+}
+
+/// <summary>The effect of removing a backup.</summary>
+public sealed record BackupRemoval
+{
+    /// <summary>The labels of the backup and of all that depend on it.</summary>
+    public IReadOnlyList<string> Backups { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
+
+    /// <summary>The periods that can no longer be restored.</summary>
+    public IReadOnlyList<RestorableRange> LostRanges { get; init => field = ValueList.Of(value); } = ValueList.Empty<RestorableRange>();
+
+    /// <summary>The space that these backups use, without their WAL, in bytes.</summary>
+    public long StoredBytes { get; init; }
+
+    /// <inheritdoc/>
+    public override string ToString() =>
+        $"{Backups}, which gives up {(LostRanges.Count == 0 ? "no point in time" : $"the time from {LostRanges}")}";
 }
 
 /// <summary>The result of a test restore.</summary>

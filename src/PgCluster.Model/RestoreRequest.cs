@@ -18,6 +18,18 @@ public sealed record RestoreRequest
     /// <summary>True to leave the cluster as it is, and to start a read-only server beside it.</summary>
     public bool SideServer { get; init; }
 
+    /// <summary>True to restore the last commit of the data that the latest restore has replaced.</summary>
+    public bool Undo { get; init; }
+
+    /// <summary>The node that restores the backup and becomes the primary; null for the primary, or a standby if in place.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>True to restore over the files of the node's own server, so that no disk needs space for a second copy.</summary>
+    public bool InPlace { get; init; }
+
+    /// <summary>True to replace the cluster although a check of the restored data has failed.</summary>
+    public bool Force { get; init; }
+
     /// <summary>The reason, for the history.</summary>
     public string Why { get; init; } = "";
 
@@ -66,6 +78,15 @@ public sealed record RestoredServer(string Node, string Host, int Port, string L
 {
     /// <summary>The time of the last commit that was replayed; null when none followed the backup.</summary>
     public DateTimeOffset? LastCommitAt { get; init; }
+
+    /// <summary>The time as of which the server has the data; null from an agent of version 0.2.0.</summary>
+    public DateTimeOffset? ReachedAt { get; init; }
+
+    /// <summary>The timeline that the server has begun; null from an agent of version 0.2.0.</summary>
+    public int? Timeline { get; init; }
+
+    /// <summary>The results of the examination of the restored data.</summary>
+    public IReadOnlyList<PreflightCheck> Checks { get; init => field = ValueList.Of(value ?? []); } = ValueList.Empty<PreflightCheck>();
 
     /// <inheritdoc/>
     public override string ToString() => $"{Host}:{Port}";

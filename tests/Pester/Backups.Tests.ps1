@@ -97,6 +97,14 @@ Describe 'A restore' -Tag Cluster {
         "$((Invoke-Example Complete-PgClusterRestore)[1])" | Should -Match 'temporary server.*before-restore'
         Complete-PgClusterRestore -Confirm:$false | Should -BeNullOrEmpty
     }
+
+    It 'is followed by a backup, so that the oldest one can be removed' {
+        $oldest = (Get-PgBackup)[0].Label
+        "$(Invoke-Program backups remove $oldest --dry-run)" | Should -Match "$oldest.*gives up the time from"
+        $preview, $removal = Invoke-Example Remove-PgBackup
+        $removal.Backups | Should -Be $preview.Backups
+        (Get-PgBackup).Label | Should -Not -Contain $oldest
+    }
 }
 
 Describe 'Lost writes' -Tag Cluster {

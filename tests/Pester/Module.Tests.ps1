@@ -11,7 +11,7 @@ BeforeDiscovery {
         'Backup-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'Type', 'WhatIf'
         'Compare-PgClusterSetting' = 'ConfigFile', 'Connection', 'Path'
         'Compare-PgDatabase'    = 'ExcludeTable', 'Limit', 'NoOwner', 'Schema', 'SourceUri', 'TargetUri', 'Verify'
-        'Complete-PgClusterRestore' = 'ConfigFile', 'Confirm', 'Connection', 'WhatIf'
+        'Complete-PgClusterRestore' = 'ConfigFile', 'Confirm', 'Connection', 'SideServer', 'WhatIf'
         'Complete-PgSwitchover' = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
         'Connect-PgCluster'     = 'ConfigFile', 'Credential', 'Option', 'Patroni', 'TlsCaFile', 'TlsCertFile', 'TlsKeyFile'
         'Disconnect-PgCluster'  = , 'Connection'
@@ -26,7 +26,7 @@ BeforeDiscovery {
         'Get-PgClusterSession'  = , 'Name'
         'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting', 'Node'
         'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'ReadOnly', 'User'
-        'Get-PgLostWrite'       = 'ConfigFile', 'Connection', 'Node'
+        'Get-PgLostWrite'       = 'ConfigFile', 'Connection', 'Id', 'Node'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
         'Get-PgDaemon'          = 'ConfigFile', 'Connection', 'Name'
         'Get-PgPlayground'      = , 'Name'
@@ -51,6 +51,7 @@ BeforeDiscovery {
         'New-PgPlayground'      = 'Asynchronous', 'Backup', 'Confirm', 'EtcdMembers', 'Manager', 'Name', 'Nodes', 'Setting', 'TimeoutSec', 'Tls', 'WhatIf'
         'New-PgSwitchover'      = 'Accept', 'Confirm', 'CopyRoles', 'CopySchema', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoOwner', 'NoWayBack', 'Schema', 'SourceUri',
             'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify', 'WhatIf'
+        'Remove-PgBackup'       = 'ConfigFile', 'Confirm', 'Connection', 'Label', 'WhatIf'
         'Remove-PgClusterAccess' = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
         'Remove-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'Reason', 'StopServer', 'WhatIf'
         'Remove-PgPlayground'   = 'Confirm', 'Name', 'WhatIf'
@@ -60,7 +61,7 @@ BeforeDiscovery {
         'Reset-PgSwitchover'    = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
         'Restart-PgClusterNode' = 'At', 'ConfigFile', 'Confirm', 'Connection', 'Name', 'PendingRestart', 'Reason', 'WhatIf'
         'Restart-PgPooler'      = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'WhatIf'
-        'Restore-PgCluster'     = 'ConfigFile', 'Confirm', 'Connection', 'Label', 'Reason', 'RestorePoint', 'SideServer', 'Timeline', 'To', 'WhatIf'
+        'Restore-PgCluster'     = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'InPlace', 'Label', 'Node', 'Reason', 'RestorePoint', 'SideServer', 'Timeline', 'To', 'Undo', 'WhatIf'
         'Resume-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'WhatIf'
         'Resume-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'WhatIf'
         'Resume-PgPooler'       = 'ConfigFile', 'Confirm', 'Connection', 'LeaseId', 'Name', 'PassThru', 'TimeoutSec', 'WhatIf'
@@ -218,7 +219,7 @@ Describe 'Cmdlets that change something' {
             $attribute = $cmdlet.ImplementingType.GetCustomAttributes([Management.Automation.CmdletAttribute], $false)[0]
             if ($attribute.ConfirmImpact -eq 'High') { $cmdlet.Name }
         }
-        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgClusterNode', 'Start-PgSwitchover', 'Stop-PgActivity', 'Unregister-PgCluster'
+        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgBackup', 'Remove-PgClusterNode', 'Start-PgSwitchover', 'Stop-PgActivity', 'Unregister-PgCluster'
     }
 }
 

@@ -8,7 +8,7 @@ internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, Serve
     /// <inheritdoc cref="Engine.Ports.IBackupRepository.ConfigureServerAsync"/>
     internal async Task<string?> ApplyAsync(CancellationToken cancellationToken)
     {
-        await engine.VerifyAsync(cancellationToken);
+        await engine.ReadVersionAsync(cancellationToken);
 
         // The running server does not show archive_command while archive_mode is off.
         var (mode, archive, restore) =
@@ -18,18 +18,20 @@ internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, Serve
             return "archive_library is set, so archive_command is not used; reset archive_library";
         }
 
-        if (!IsOwn(archive) && !archive.Contains("pgbackrest", StringComparison.Ordinal))
+        var archives = !engine.Config.ReadOnly;
+        if (!IsOwn(archive) && archive.Contains("pgbackrest", StringComparison.Ordinal) != archives)
         {
-            return "its archive_command does not call pgBackRest; set it to an empty string, and the agent sets its own";
+            return $"its archive_command {(archives ? "does not call pgBackRest" : "calls pgBackRest despite backup.read_only")}; "
+                + "set it to an empty string, and the agent sets its own";
         }
 
         await settings.EditAndReloadAsync(
-            conf => (mode == "off" && conf.Set("archive_mode", "on"))
+            conf => (archives && mode == "off" && conf.Set("archive_mode", "on"))
                 | (IsOwn(archive) && conf.Set("archive_command", engine.ArchiveCommand))
                 | (IsOwn(restore) && conf.Get("restore_command") != RestoreCommandOverride.SuspendedRestoreCommand
                     && conf.Set("restore_command", engine.RestoreCommand)),
             cancellationToken);
-        return await db.RunAsync("SHOW archive_mode", cancellationToken) == "off"
+        return archives && await db.RunAsync("SHOW archive_mode", cancellationToken) == "off"
             ? "archive_mode = on takes effect at the next restart; run Restart-PgClusterNode"
             : null;
 

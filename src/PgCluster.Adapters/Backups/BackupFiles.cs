@@ -9,42 +9,49 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
 {
     private const string VersionFile = "PG_VERSION";
 
-    // The running server may share the file system, and must not run out of space.
-    private const long Reserve = 256L << 20;
-
-    /// <param name="places">The data directory first. The tablespaces must be those of the backup.</param>
-    /// <param name="isDelta">True to begin with the files of the stopped server, and to fetch only those that differ.</param>
-    internal async Task RestoreAsync(
-        ClusterBackup backup, IReadOnlyList<BackupLocation> places, bool isDelta, Action<int> progress, CancellationToken cancellationToken)
+    /// <summary>Creates the work directories, and verifies that they have space for this many bytes.</summary>
+    /// <param name="places">The data directory first.</param>
+    internal void Reserve(string what, long bytes, IReadOnlyList<BackupLocation> places)
     {
-        var data = places[0];
         foreach (var place in places)
         {
             PrivateDirectory.Create(place.Work, server.Owner);
             PrivateDirectory.Create(place.Copy, server.Owner);
         }
 
-        var (needed, free) = (backup.DatabaseBytes + (backup.DatabaseBytes / 10) + Reserve,
-            places.Where(place => place.Link != BackupLocation.Wal).Select(place => new DriveInfo(place.Work))
-                .DistinctBy(drive => drive.TotalSize).Sum(drive => drive.AvailableFreeSpace));
-        if (free < needed)
+        var free = places.Where(place => place.Link != BackupLocation.Wal).Select(place => new DriveInfo(place.Work))
+            .DistinctBy(drive => drive.TotalSize).Sum(DiskReserve.Usable);
+        if (free < Math.Max(0, bytes))
         {
             throw new PgClusterException(Reason.RestoreFailed, string.Create(
                 CultureInfo.InvariantCulture,
-                $"the restore of {backup.Label} needs {needed >> 20} MiB in {data.Work} on {server.Options.NodeName}, "
-                    + $"but {free >> 20} MiB are free"));
+                $"{what} needs {(Math.Max(0, bytes) - free) >> 20} MiB more space in {places[0].Work} on {server.Options.NodeName}"))
+            {
+                Remedy = "free that space, choose another node with -Node, or use Restore-PgCluster -InPlace",
+            };
         }
+    }
 
-        isDelta = isDelta && File.Exists(Path.Combine(data.Location, VersionFile));
+    /// <summary>Relation files that the copy already has are fetched only if they differ.</summary>
+    /// <param name="places">The data directory first. The tablespaces must be those of the backup.</param>
+    internal async Task RestoreAsync(
+        ClusterBackup backup, IReadOnlyList<BackupLocation> places, Action<int> progress, CancellationToken cancellationToken)
+    {
+        var data = places[0];
+        var isDelta = places.Any(place => Directory.EnumerateFileSystemEntries(place.Copy).Any());
         if (isDelta)
         {
-            await CopyRelationsAsync(places, cancellationToken);
+            // Without this file, pgBackRest refuses a delta restore.
+            DurableFile.Write(Path.Combine(data.Copy, VersionFile), "", ServerInstance.PrivateFile, server.Owner);
         }
 
+        // Since version 2.55, pgBackRest refuses a backup that does not lead to the target timeline, which defaults to the latest.
+        // It also clears the spool directory, in which the node's archiver has its acknowledgments.
         await engine.CopyAsync(
             data.Work,
             [
-                "--pg1-path=" + data.Copy, "--set=" + backup.Label, "--type=preserve", "--no-link-all", isDelta ? "--delta" : "--no-delta",
+                "--pg1-path=" + data.Copy, "--set=" + backup.Label, "--type=default", "--target-timeline=current", "--no-link-all",
+                "--spool-path=" + data.Work, isDelta ? "--delta" : "--no-delta",
                 .. places.Where(place => place.IsTablespace)
                     .Select(place => $"--tablespace-map={Path.GetFileName(place.Link)}={place.Copy}"),
                 "restore",
@@ -61,16 +68,16 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
     }
 
     /// <summary>
-    /// A delta restore in place would destroy the old data before the new data is complete. A file that cannot be copied is no error,
+    /// Prepares a delta restore that keeps the old data until the new data is complete. A file that cannot be copied is no error,
     /// because pgBackRest compares every file with the checksum in the backup.
     /// </summary>
-    private async Task CopyRelationsAsync(IReadOnlyList<BackupLocation> places, CancellationToken cancellationToken)
+    internal async Task CopyRelationsAsync(IReadOnlyList<BackupLocation> places, CancellationToken cancellationToken)
     {
         foreach (var place in places.Where(place => place.Link != BackupLocation.Wal && Directory.Exists(place.Location)))
         {
             var sources = place.IsTablespace
                 ? Directory.GetDirectories(place.Location, "PG_*")
-                : [Path.Combine(place.Location, VersionFile), Path.Combine(place.Location, "base")];
+                : [Path.Combine(place.Location, "base")];
             var copy = new ProgramCommand("cp", ["-R", "--reflink=auto", "-t", place.Copy, .. sources])
             {
                 Account = server.Owner, WorkingDirectory = "/",

@@ -1,4 +1,3 @@
-using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
@@ -10,12 +9,23 @@ namespace PgCluster.Adapters.Backups;
 internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBackRest engine, ArchiveSettings settings) : IBackupRepository
 {
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(30);
-    private static readonly TimeSpan ArchiveTimeout = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ArchiveTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     public Task<string?> ConfigureServerAsync(CancellationToken cancellationToken) => settings.ApplyAsync(cancellationToken);
 
-    public Task<BackupCatalog> ReadAsync(CancellationToken cancellationToken) => CatalogReader.ReadAsync(engine, cancellationToken);
+    public async Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken) =>
+        await CatalogReader.ReadAsync(engine, depth, cancellationToken) with
+        {
+            FreeBytes = engine.Config.IsDirectory ? new DriveInfo(engine.Config.Repository).AvailableFreeSpace : null,
+        };
+
+    public async Task<string?> FindNewTablespaceAsync(string label, CancellationToken cancellationToken)
+    {
+        var own = BackupLocation.Find(server.Options.DataDirectory).FindAll(place => place.IsTablespace);
+        var saved = own.Count == 0 ? [] : await CatalogReader.ReadTablespacesAsync(engine, label, cancellationToken);
+        return own.Find(place => saved.All(other => other.Link != place.Link))?.Location;
+    }
 
     public TimelineHistory ReadLocalHistory(int timeline) => LocalWal.ReadHistory(server.InData("pg_wal"), timeline);
 
@@ -34,19 +44,21 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
             await PushAsync(TimelineHistory.FileName(timeline), cancellationToken);
         }
 
-        // The archiver sleeps for a minute after a failure, which is as long as pgBackRest waits for it.
+        // The archiver sleeps for a minute after a failure, which is as long as the backup waits for it.
         WakeArchiver();
         try
         {
-            await engine.CopyAsync(
-                server.Options.DataDirectory,
+            foreach (var key in (await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)).Repositories)
+            {
+                string[] arguments =
                 [
                     "--type=" + type switch { BackupType.Full => "full", BackupType.Differential => "diff", _ => "incr" }, "--start-fast",
                     .. requestId is null ? Array.Empty<string>() : [$"--annotation={CatalogReader.RequestAnnotation}={requestId}"],
                     .. isExtra ? [$"--annotation={CatalogReader.ExtraAnnotation}=y"] : Array.Empty<string>(),
-                    "--no-expire-auto", "backup",
-                ],
-                progress, cancellationToken);
+                    .. await BlockOptionsAsync(key, cancellationToken), $"--repo={key}", "--no-expire-auto", ArchiveWait.Option, "backup",
+                ];
+                await CopyAsync(arguments, progress, cancellationToken);
+            }
         }
         catch (PgClusterException) when (ArchiveQueue.Waiting(server.Options.DataDirectory).Order(StringComparer.Ordinal)
             .FirstOrDefault() is { } oldest
@@ -62,13 +74,23 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
     {
         if (engine.HasGeneratedConfig)
         {
-            await engine.QueryAsync(
-                [string.Create(CultureInfo.InvariantCulture, $"--repo1-retention-full={fullBackups}"), "expire"], cancellationToken);
+            var keys = (await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)).Repositories;
+            var options = keys.Select(key => $"repo{key}-retention-full").Where(name => engine.Config.Option(name) is null);
+            await engine.ExpireAsync([.. options.Select(name => $"--{name}={fullBackups}")], cancellationToken);
         }
         else if (!await IsExpiryDisabledAsync(cancellationToken))
         {
-            await engine.QueryAsync(["expire"], cancellationToken);
+            await engine.ExpireAsync([], cancellationToken);
         }
+    }
+
+    public Task RemoveAsync(BackupCatalog catalog, ClusterBackup backup, CancellationToken cancellationToken)
+    {
+        // pgBackRest also applies the retention. This one keeps every other backup, and the WAL from the oldest of them on.
+        var (key, left) = (catalog.Repositories[0], catalog.FullBackupsOfAllSystems - (backup.Type == BackupType.Full ? 1 : 0));
+        string[] retention = ["full-type=count", "full=9999999", "diff=9999999", "archive-type=full", $"archive={left}"];
+        return engine.ExpireAsync(
+            [$"--repo={key}", "--set=" + backup.Label, .. retention.Select(one => $"--repo{key}-retention-{one}")], cancellationToken);
     }
 
     public async Task ArchiveCurrentWalAsync(CancellationToken cancellationToken)
@@ -85,17 +107,37 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
             await (server.Time.GetElapsedTime(began) < ArchiveTimeout
                 ? Task.Delay(PollInterval, server.Time, cancellationToken)
                 : throw new PgClusterException(
-                    Reason.BackupFailed, $"{server.Options.NodeName} did not archive WAL segment {segment} within a minute"));
+                    Reason.BackupFailed, $"{server.Options.NodeName} did not archive WAL segment {segment} in time"));
         }
     }
+
+    private async Task CopyAsync(string[] arguments, Action<int> progress, CancellationToken cancellationToken)
+    {
+        using var running = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var wait = new ArchiveWait(server);
+        var copying = engine.CopyAsync(server.Options.DataDirectory, arguments, progress, running.Token, wait.Observe);
+        var isStalled = await Task.WhenAny(copying, wait.UntilStalledAsync(running.Token)) != copying && !running.IsCancellationRequested;
+        await running.CancelAsync();
+        await copying.ConfigureAwait(isStalled ? ConfigureAwaitOptions.SuppressThrowing : ConfigureAwaitOptions.None);
+        if (isStalled)
+        {
+            throw new PgClusterException(
+                Reason.BackupFailed, $"its WAL does not reach the repository; read the server log of {server.Options.NodeName}");
+        }
+    }
+
+    /// <summary>Earlier versions of pgBackRest have no block incremental backups, or have known faults in them.</summary>
+    private async Task<string[]> BlockOptionsAsync(int key, CancellationToken cancellationToken) => engine.HasGeneratedConfig
+        && (engine.Config.Option($"repo{key}-block") ?? engine.Config.Option($"repo{key}-bundle")) is null
+        && await engine.ReadVersionAsync(cancellationToken) >= new Version(2, 52, 1) ? [$"--repo{key}-bundle", $"--repo{key}-block"] : [];
 
     /// <summary>Only the help command shows the value that results from all sections and included files.</summary>
     private async Task<bool> IsExpiryDisabledAsync(CancellationToken cancellationToken) =>
         (await engine.QueryAsync(["help", "backup", "expire-auto"], cancellationToken)).Split('\n', StringSplitOptions.TrimEntries)
             .Any(line => line.Split(": ") is ["current", not ("y" or "true")]);
 
-    private Task<string> PushAsync(string file, CancellationToken cancellationToken) =>
-        engine.QueryAsync(["--no-archive-async", "archive-push", Path.GetFullPath(server.InData($"pg_wal/{file}"))], cancellationToken);
+    private Task PushAsync(string file, CancellationToken cancellationToken) =>
+        engine.PushAsync(server.InData($"pg_wal/{file}"), cancellationToken);
 
     private void WakeArchiver()
     {

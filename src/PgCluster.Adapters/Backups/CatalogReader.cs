@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
@@ -13,13 +15,12 @@ internal static class CatalogReader
     private const int NoStanza = 1;
     private const int NoBackup = 2;
     private const int NoStanzaData = 3;
-    private const int SegmentNameLength = 24;
 
-    internal static async Task<BackupCatalog> ReadAsync(PgBackRest engine, CancellationToken cancellationToken)
+    internal static async Task<BackupCatalog> ReadAsync(PgBackRest engine, CatalogDepth depth, CancellationToken cancellationToken)
     {
         try
         {
-            return await ReadCatalogAsync(engine, cancellationToken);
+            return await ReadCatalogAsync(engine, depth, cancellationToken);
         }
         catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
         {
@@ -27,78 +28,32 @@ internal static class CatalogReader
         }
     }
 
-    private static async Task<BackupCatalog> ReadCatalogAsync(PgBackRest engine, CancellationToken cancellationToken)
+    private static async Task<BackupCatalog> ReadCatalogAsync(PgBackRest engine, CatalogDepth depth, CancellationToken cancellationToken)
     {
         // With the default timeout, pgBackRest retries an unreachable repository for minutes.
         var (catalog, archiveId) = ParseInfo(await engine.QueryAsync(["--io-timeout=10", "info", "--output=json"], cancellationToken));
-        if (archiveId is null)
+        if (archiveId is null || depth == CatalogDepth.Backups)
         {
             return catalog;
         }
 
-        // The listing is sorted, and is folded while it is read.
-        var archive = $"archive/{engine.Stanza}/{archiveId}";
-        var (runs, timelines) = (new List<(WalRun Run, string LastFile)>(), new List<int>());
-        await engine.QueryAsync(["repo-ls", archive, "--recurse", "--sort=asc"], cancellationToken, path =>
-        {
-            var name = Path.GetFileName(path);
-            if (name.Split('.') is [{ Length: 8 } digits, "history"]
-                && int.TryParse(digits, NumberStyles.HexNumber, null, out var timeline))
-            {
-                timelines.Add(timeline);
-            }
-            else if (name.Split('-') is [{ Length: SegmentNameLength } segment, _] && !name.EndsWith(".tmp", StringComparison.Ordinal)
-                && WalSegment.Parse(segment, catalog.SegmentBytes) is var (line, number))
-            {
-                if (runs is [.., var (run, _)] && run.Timeline == line && number <= run.Last + 1)
-                {
-                    runs[^1] = (run with { Last = number }, path);
-                }
-                else
-                {
-                    runs.Add((new(line, number, number, default), path));
-                }
-            }
-        });
-
-        var (wal, histories) = (new List<WalRun>(), new List<TimelineHistory>());
-        foreach (var (run, file) in runs)
-        {
-            using var listing = JsonDocument.Parse(
-                await engine.QueryAsync(["repo-ls", $"{archive}/{file}", "--output=json"], cancellationToken));
-
-            // The segment may have expired since the listing.
-            if (listing.RootElement.TryGetProperty(".", out var entry))
-            {
-                wal.Add(run with { LastArchivedAt = DateTimeOffset.FromUnixTimeSeconds(entry.GetProperty("time").GetInt64()) });
-            }
-        }
-
-        foreach (var timeline in timelines)
-        {
-            var name = TimelineHistory.FileName(timeline);
-            try
-            {
-                histories.Add(
-                    TimelineHistory.Parse(timeline, await engine.QueryAsync(["repo-get", $"{archive}/{name}"], cancellationToken)));
-            }
-            catch (FormatException e)
-            {
-                throw new PgClusterException(Reason.BackupFailed, $"the archived file {name} is damaged", e);
-            }
-        }
-
-        return catalog with { Wal = wal, Histories = histories };
+        // The info command lists a backup even if its directory was deleted.
+        var present = (await engine.Archive.ListAsync($"backup/{engine.Config.Stanza}", cancellationToken)).Select(entry => entry.Name);
+        var missing = BackupChain.WithDependents(catalog.Backups, catalog.Backups.Select(backup => backup.Label).Except(present));
+        var from = depth == CatalogDepth.RecentWal && catalog.Backups is [.., var newest] ? Lsn.Parse(newest.StartLsn) : Lsn.Zero;
+        return await engine.Archive.AddToAsync(
+            catalog with { IncompleteBackups = missing }, $"archive/{engine.Config.Stanza}/{archiveId}", from, cancellationToken);
     }
 
     /// <summary>The tablespaces of a backup: the link in pg_tblspc, and its target.</summary>
-    internal static async Task<IReadOnlyList<(string Oid, string Location)>> ReadTablespacesAsync(
+    internal static async Task<IReadOnlyList<BackupLocation>> ReadTablespacesAsync(
         PgBackRest engine, string label, CancellationToken cancellationToken)
     {
         using var info = ParseJson(await engine.QueryAsync(["info", "--set=" + label, "--output=json"], cancellationToken));
         var backup = Stanza(info).GetProperty("backup").EnumerateArray().First(one => one.GetProperty("label").GetString() == label);
         return backup.TryGetProperty("tablespace", out var all) && all.ValueKind == JsonValueKind.Array
-            ? [.. all.EnumerateArray().Select(one => (one.GetProperty("oid").ToString(), one.GetProperty("destination").GetString()!))]
+            ? [.. all.EnumerateArray().Select(one => new BackupLocation(
+                one.GetProperty("destination").GetString()!, Path.Combine(BackupLocation.Tablespaces, one.GetProperty("oid").ToString())))]
             : [];
     }
 
@@ -107,14 +62,15 @@ internal static class CatalogReader
     {
         using var info = ParseJson(json);
         var stanza = Stanza(info);
-        var systems = stanza.GetProperty("db").EnumerateArray().ToList();
+        int[] repositories = [.. stanza.GetProperty("repo").EnumerateArray().Select(one => one.GetProperty("key").GetInt32())];
+        var repository = repositories[0];
+        var systems = stanza.GetProperty("db").EnumerateArray().Where(db => db.GetProperty("repo-key").GetInt32() == repository).ToList();
         if (systems.Count == 0)
         {
             return (new(null), null);
         }
 
-        var repository = systems.Min(db => db.GetProperty("repo-key").GetInt32());
-        var system = systems.Where(db => db.GetProperty("repo-key").GetInt32() == repository).MaxBy(db => db.GetProperty("id").GetInt32());
+        var system = systems.MaxBy(db => db.GetProperty("id").GetInt32());
         var backups = stanza.GetProperty("backup").EnumerateArray().Where(IsOfSystem)
             .Where(backup => backup.TryGetProperty("lsn", out _)
                 && backup.GetProperty("archive").GetProperty("start").GetString() is not null)
@@ -123,12 +79,19 @@ internal static class CatalogReader
         {
             MajorVersion = (int)double.Parse(system.GetProperty("version").GetString()!, CultureInfo.InvariantCulture),
             Backups = [.. backups.Select(ToBackup)],
+            Repositories = repositories,
+            HasNewRepository = stanza.GetProperty("repo").EnumerateArray()
+                .Any(one => one.GetProperty("status").GetProperty("code").GetInt32() == NoStanza),
+            FullBackupsOfAllSystems = stanza.GetProperty("backup").EnumerateArray().Count(one =>
+                IsInRepository(one) && one.GetProperty("type").GetString() == "full"),
             ExtraBackups = [.. backups.Where(one => Annotation(one, ExtraAnnotation) is not null).Select(one => ToBackup(one).Label)],
         };
         var archive = stanza.GetProperty("archive").EnumerateArray().Where(IsOfSystem).Select(one => one.GetProperty("id").GetString());
         return (backups.Count == 0 ? catalog : catalog with { SegmentBytes = SegmentBytesOf(backups[0]) }, archive.FirstOrDefault());
 
-        bool IsOfSystem(JsonElement item) => item.GetProperty("database").GetProperty("repo-key").GetInt32() == repository
+        bool IsInRepository(JsonElement item) => item.GetProperty("database").GetProperty("repo-key").GetInt32() == repository;
+
+        bool IsOfSystem(JsonElement item) => IsInRepository(item)
             && item.GetProperty("database").GetProperty("id").GetInt32() == system.GetProperty("id").GetInt32();
     }
 
@@ -169,6 +132,7 @@ internal static class CatalogReader
             StoredBytes = sizes.GetProperty("repository").GetProperty("delta").GetInt64(),
             HasDamagedPages = backup.TryGetProperty("error", out var error) && error.ValueKind == JsonValueKind.True,
             RequestId = Annotation(backup, RequestAnnotation),
+            Prior = backup.GetProperty("prior").GetString(),
         };
     }
 

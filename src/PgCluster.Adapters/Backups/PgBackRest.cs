@@ -23,43 +23,58 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
     internal static bool IsInstalled => PostgresBinaries.SearchPath().Any(directory => File.Exists(Path.Combine(directory, Program)));
 
-    internal string Stanza => config.Stanza;
+    internal BackupConfig Config => config;
+
+    internal ArchiveListing Archive => field ??= new(this);
 
     internal bool HasGeneratedConfig => config.ConfigFile.Length == 0;
 
-    internal string ArchiveCommand => $"{ShellCommand} archive-push %p{OwnCommandMark}";
+    internal string ArchiveCommand => config.ReadOnly
+        ? "true" + OwnCommandMark
+        : $"{AsyncArchiver.Mark}={Quote(server.Options.DataDirectory)} {ShellCommand} archive-push %p{OwnCommandMark}";
 
-    internal string RestoreCommand => $"{ShellCommand} archive-get %f \"%p\"{OwnCommandMark}";
+    /// <summary>The WAL in a repository that the cluster only reads is another cluster's.</summary>
+    internal string RestoreCommand => config.ReadOnly ? "" : $"{ShellCommand} archive-get %f \"%p\"{OwnCommandMark}";
 
-    private string ShellCommand => $"{Program} --config={Quote(_file.File)} --stanza={config.Stanza}";
+    private string ShellCommand =>
+        $"{Program} {string.Concat(_file.Options.Select(option => $"--{option.Name}={Quote(option.Path)} "))}--stanza={config.Stanza}";
 
-    /// <summary>The restore_command of a server in another directory.</summary>
-    internal string RestoreCommandIn(string directory) =>
-        $"{ShellCommand} --pg1-path={Quote(directory)} --no-archive-async --log-level-console=off archive-get %f \"%p\"";
+    /// <summary>A restore_command that takes a file from a directory if it is there, and otherwise runs another command.</summary>
+    internal static string Preferring(string directory, string otherwise) =>
+        $"test -f {Quote(directory)}/%f && exec cp {Quote(directory)}/%f \"%p\"; {otherwise}";
 
-    /// <summary>Writes the configuration, and verifies that the program is installed.</summary>
-    internal Task VerifyAsync(CancellationToken cancellationToken) =>
-        RunAsync(new ProgramCommand(Program, ["version"]), QueryTimeout, cancellationToken);
+    /// <summary>The restore_command of a restored copy. It fetches the next segments in parallel while the server replays.</summary>
+    internal string RestoreCommandIn(BackupLocation data)
+    {
+        var queue = Math.Clamp(DiskReserve.Usable(new DriveInfo(data.Work)) / 8, 1 << 20, config.Processes * (128L << 20));
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{ProcessMark}={Quote(data.Work)} {ShellCommand} --pg1-path={Quote(data.Copy)} --archive-async --archive-timeout=900 "
+                + $"--spool-path={Quote(data.Work)} --lock-path={Quote(data.Work)} --process-max={config.Processes} "
+                + $"--archive-get-queue-max={queue} --log-level-console=off --log-level-stderr=warn archive-get %f \"%p\"");
+    }
+
+    /// <summary>Also writes the configuration, and verifies that the program is installed.</summary>
+    internal async Task<Version> ReadVersionAsync(CancellationToken cancellationToken) => Version.Parse(
+        VersionNumber().Match(await RunAsync(new ProgramCommand(Program, ["version"]), QueryTimeout, cancellationToken)).Value);
+
+    internal Task PushAsync(string file, CancellationToken cancellationToken) =>
+        QueryAsync(["--no-archive-async", "archive-push", Path.GetFullPath(file)], cancellationToken);
 
     /// <summary>Runs a short command, and returns its output.</summary>
-    /// <param name="takeLine">Receives the output line by line instead.</param>
-    internal Task<string> QueryAsync(
-        IReadOnlyList<string> arguments, CancellationToken cancellationToken, Action<string>? takeLine = null) =>
-        RunAsync(
-            Command(arguments, "warn") with
-            {
-                TakeOutputLine = takeLine is null ? null : line =>
-                {
-                    takeLine(line);
-                    return true;
-                },
-            },
-            QueryTimeout, cancellationToken);
+    internal Task<string> QueryAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
+        RunAsync(Command(arguments, "warn"), QueryTimeout, cancellationToken);
+
+    /// <summary>The removal of a large backup and its WAL from an object store takes long.</summary>
+    internal Task ExpireAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
+        RunAsync(Command([.. arguments, "expire"], "warn"), TimeSpan.FromHours(1), cancellationToken);
 
     /// <summary>Runs a backup or a restore without a timeout.</summary>
     /// <param name="task">Identifies the process for <see cref="KillLeftoversAsync"/>.</param>
     /// <param name="progress">Receives the percentage of copied bytes.</param>
-    internal async Task CopyAsync(string task, IReadOnlyList<string> arguments, Action<int> progress, CancellationToken cancellationToken)
+    /// <param name="log">Receives each line of the log.</param>
+    internal async Task CopyAsync(
+        string task, IReadOnlyList<string> arguments, Action<int> progress, CancellationToken cancellationToken, Action<string>? log = null)
     {
         await KillLeftoversAsync(task, cancellationToken);
         var command = Command([string.Create(CultureInfo.InvariantCulture, $"--process-max={config.Processes}"), .. arguments], "detail");
@@ -70,6 +85,7 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
                 Niceness = Math.Max(0, -(Process.ProcessStat.Read(Environment.ProcessId)?.Niceness ?? 0)),
                 TakeErrorLine = line =>
                 {
+                    log?.Invoke(line);
                     if (Percentage().Match(line) is { Success: true } match)
                     {
                         progress(int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture));
@@ -108,8 +124,8 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
         var options = server.Options;
         return new(
             Program,
-            ["--config=" + _file.File, "--stanza=" + config.Stanza, "--log-level-console=off", "--log-level-stderr=" + logLevel,
-                "--no-log-timestamp", .. arguments])
+            [.. _file.Options.Select(option => $"--{option.Name}={option.Path}"), "--stanza=" + config.Stanza, "--log-level-console=off",
+                "--log-level-stderr=" + logLevel, "--no-log-timestamp", .. arguments])
         {
             // Without pg1-socket-path, libpq takes these. pgBackRest then logs in exactly as the agent does.
             Environment = new Dictionary<string, string?>
@@ -141,7 +157,9 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
         var result = await ProgramRunner.RunAsync(
             command with { Account = server.Owner, WorkingDirectory = "/" }, timeout, server.Time, cancellationToken);
-        return result.ExitCode == 0
+
+        // pgBackRest only warns of a misspelled option.
+        return result.ExitCode == 0 && !(HasGeneratedConfig && result.Error.Contains("file contains", StringComparison.Ordinal))
             ? result.Output
             : throw new PgClusterException(Reason.BackupFailed, $"pgBackRest failed on {node}: {Explain(result.Error)}") { Target = node };
     }
@@ -152,4 +170,7 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
     [GeneratedRegex(@", ([0-9]{1,3})(\.[0-9]+)?%\)")]
     private static partial Regex Percentage();
+
+    [GeneratedRegex(@"[0-9]+(\.[0-9]+){1,2}")]
+    private static partial Regex VersionNumber();
 }

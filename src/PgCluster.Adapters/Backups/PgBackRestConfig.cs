@@ -12,7 +12,14 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
 {
     private readonly Lock _writing = new();
 
-    internal string File => config.ConfigFile.Length > 0 ? config.ConfigFile : Path.Combine(Home, "pgbackrest.conf");
+    /// <summary>pgBackRest reads its default directory of further files only if the main file is not named.</summary>
+    internal (string Name, string Path)[] Options =>
+        (File == "/etc/pgbackrest.conf" ? "/etc/pgbackrest/conf.d" : Path.Combine(Path.GetDirectoryName(File)!, "conf.d")) is var included
+            && Path.GetFileName(config.ConfigFile) == "pgbackrest.conf" && Directory.Exists(included)
+            ? [("config", File), ("config-include-path", included)]
+            : [("config", File)];
+
+    private string File => config.ConfigFile.Length > 0 ? config.ConfigFile : Path.Combine(Home, "pgbackrest.conf");
 
     private string Home => new OutsideFiles(server.Options.DataDirectory, server.Options.HomeDirectory).PathOf("pgbackrest");
 
@@ -31,7 +38,7 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
         }
 
         // pgBackRest would create the directory on the local disk.
-        if (config.S3 is null && (MountPoints.FindMissing(config.Repository) is not null || !Directory.Exists(config.Repository)))
+        if (config.IsDirectory && (MountPoints.FindMissing(config.Repository) is not null || !Directory.Exists(config.Repository)))
         {
             throw new PgClusterException(
                 Reason.BackupFailed,
@@ -53,6 +60,26 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
     [
         "# Written by PgCluster from the [backup] section of its configuration. Changes are overwritten.",
         "[global]",
+        .. Defaults().Where(line => config.Option(line.Split('=')[0]) is null),
+        .. BackupOptions.Split(config.Options).Where(option => option.Name != "archive-async")
+            .Select(option => $"{option.Name}={(BackupOptions.FileOf(option.Value) is { } file ? Secret(file) : option.Value)}"),
+        "",
+
+        // A standby's archive-get stays synchronous, so that no background process outlasts the suspension of restore_command.
+        "[global:archive-push]",
+        "archive-async=" + (config.Option("archive-async") ?? "y"),
+        string.Create(CultureInfo.InvariantCulture, $"process-max={config.Processes}"),
+        "",
+        $"[{config.Stanza}]",
+        "pg1-path=" + ServerDataDirectory,
+        string.Create(CultureInfo.InvariantCulture, $"pg1-port={server.Options.Port}"),
+        "pg1-user=" + server.Options.User,
+        "pg1-database=" + server.Options.Database,
+        "",
+    ]);
+
+    private string[] Defaults() =>
+    [
         .. config.S3 is var (bucket, path) ? S3Options(bucket, path) : ["repo1-path=" + config.Repository],
         .. config.PassphraseFile.Length == 0
             ? Array.Empty<string>()
@@ -64,14 +91,7 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
         "lock-path=" + Home,
         "spool-path=" + Home,
         "log-level-file=off",
-        "",
-        $"[{config.Stanza}]",
-        "pg1-path=" + ServerDataDirectory,
-        string.Create(CultureInfo.InvariantCulture, $"pg1-port={server.Options.Port}"),
-        "pg1-user=" + server.Options.User,
-        "pg1-database=" + server.Options.Database,
-        "",
-    ]);
+    ];
 
     private string[] S3Options(string bucket, string path) =>
     [
@@ -81,8 +101,9 @@ internal sealed class PgBackRestConfig(ServerInstance server, BackupConfig confi
         "repo1-s3-endpoint=" + config.S3Endpoint,
         "repo1-s3-region=" + config.S3Region,
         "repo1-s3-uri-style=path",
-        "repo1-s3-key=" + config.S3KeyId,
-        "repo1-s3-key-secret=" + Secret(config.S3SecretFile),
+        .. config.S3SecretFile.Length == 0
+            ? Array.Empty<string>()
+            : ["repo1-s3-key=" + config.S3KeyId, "repo1-s3-key-secret=" + Secret(config.S3SecretFile)],
         .. config.S3CaFile.Length == 0 ? Array.Empty<string>() : ["repo1-storage-ca-file=" + config.S3CaFile],
     ];
 

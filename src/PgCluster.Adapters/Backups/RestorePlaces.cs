@@ -8,6 +8,9 @@ namespace PgCluster.Adapters.Backups;
 /// </summary>
 internal sealed class RestorePlaces(ServerInstance server)
 {
+    internal const string ReplacedPrefix = "before-restore-";
+    internal const string CollectedWalName = "collected_wal";
+
     private const string WorkName = "pgcluster-restore";
 
     internal BackupLocation Data => BackupLocation.OfData(server.Options.DataDirectory) with { WorkName = WorkName };
@@ -19,19 +22,17 @@ internal sealed class RestorePlaces(ServerInstance server)
         set => DurableFile.Write(Path.Combine(Data.Work, "prepared"), value, ServerInstance.PrivateFile, server.Owner);
     }
 
+    /// <summary>The WAL that the archive lacks, from any node.</summary>
+    internal string CollectedWal => Path.Combine(Data.Work, CollectedWalName);
+
     private string ListFile => Path.Combine(Data.Work, "places");
 
     /// <summary>Chooses the places for a backup with these tablespaces, the data directory first.</summary>
-    internal IReadOnlyList<BackupLocation> Create(string label, IReadOnlyList<(string Oid, string Location)> tablespaces)
+    internal IReadOnlyList<BackupLocation> Create(string label, IReadOnlyList<BackupLocation> tablespaces)
     {
-        var directory = server.Options.DataDirectory;
-        var places = BackupLocation.Find(
-            directory, [.. tablespaces.Select(one => new BackupLocation(one.Location, Path.Combine(BackupLocation.Tablespaces, one.Oid)))]);
-
-        // The replay of CREATE TABLESPACE uses the recorded path, and would write into the files of the running server.
-        var newer = BackupLocation.Find(directory).Find(own => own.IsTablespace && !places.Exists(place => place.Link == own.Link));
-        var obstacle = newer is not null ? $"the tablespace in {newer.Location} was created after that backup; use a newer backup"
-            : !File.Exists(server.MainConfigFile) ? "the node has no postgresql.conf; create the cluster again, and restore into it"
+        var places = BackupLocation.Find(server.Options.DataDirectory, tablespaces);
+        var obstacle = !File.Exists(server.MainConfigFile)
+            ? "the node has no postgresql.conf; create the cluster again, and restore into it"
             : CopyObstacle.Of(places);
         if (obstacle is not null)
         {
@@ -44,6 +45,12 @@ internal sealed class RestorePlaces(ServerInstance server)
             server.Owner);
         return Read();
     }
+
+    /// <summary>The data directories, tablespaces and WAL directories that restores have replaced.</summary>
+    internal IEnumerable<string> FindReplaced() =>
+        BackupLocation.Find(server.Options.DataDirectory).Select(place => place.Named(ReplacedPrefix))
+            .SelectMany(prefix => Directory.GetDirectories(Path.GetDirectoryName(prefix)!)
+                .Where(path => path.StartsWith(prefix, StringComparison.Ordinal)));
 
     internal IReadOnlyList<BackupLocation> Read() =>
     [

@@ -20,13 +20,14 @@ internal sealed class RestoredCopy : IRestoredCopy
         ServerInstance server, PgBackRest engine, RestorePlaces places, SideServerAccess? access, int port, string? home = null)
     {
         (_server, _engine, _places) = (server, engine, places);
-        Recovery = new RecoveryServer(server, places.Data.Copy, engine.RestoreCommandIn(places.Data.Copy), home)
+        var restoreCommand = PgBackRest.Preferring(places.CollectedWal, engine.RestoreCommandIn(places.Data));
+        Recovery = new RecoveryServer(server, places.Data.Copy, restoreCommand, home)
         {
             Port = port,
-            Settings = access?.Settings ?? new Dictionary<string, string>(),
-            AccessRules = access?.Rules ?? [],
-            RemoveFiles = () =>
+            Access = access,
+            RemoveFiles = async () =>
             {
+                await engine.KillLeftoversAsync(places.Data.Work, CancellationToken.None);
                 if (!_isKept)
                 {
                     places.Remove();
@@ -39,39 +40,52 @@ internal sealed class RestoredCopy : IRestoredCopy
         : this(server, engine, places, null, adopted.Server.Port, adopted.Home) =>
         (Server, _skipped) = (adopted.Server, adopted.SkippedHistories);
 
-    public RestoredServer Server { get => field ?? throw new InvalidOperationException("the recovery has not run yet"); private set; }
+    public RestoredServer Server { get => field ?? throw new InvalidOperationException("the recovery has not run yet"); set; }
 
     internal RecoveryServer Recovery { get; }
 
     private string Directory => Recovery.DataDirectory;
 
+    private DataSurveyor Surveyor => new(_server, Recovery.Temporary.LoginTo);
+
     public async Task CheckAsync(CancellationToken cancellationToken)
     {
-        // amcheck is an extension, which a server in recovery cannot create.
-        await Recovery.PromoteAsync(cancellationToken);
+        // pg_amcheck creates its extension. An event trigger would see that, and might write to another system.
+        var (_, errors) = await Surveyor.InEachDatabaseAsync("UPDATE pg_event_trigger SET evtenabled = 'D'", cancellationToken);
+        if (errors.Count > 0)
+        {
+            throw new PgClusterException(Reason.RestoreFailed, $"the restored server is not usable: {string.Join("; ", errors)}");
+        }
+
+        var timeouts = PostgresBinaries.ReadMajor(Directory) >= 17 ? " -c transaction_timeout=0" : "";
         await _server.Tools().RunAsync(
             "pg_amcheck",
             [
-                "--all", "--install-missing", "--no-password", "--host=" + Recovery.SocketDirectory, "--username=" + _server.Options.User,
+                "--all", "--install-missing", "--no-password", "--host=" + Recovery.Temporary.Home, "--username=" + _server.Options.User,
                 "--maintenance-db=" + _server.Options.Database, string.Create(CultureInfo.InvariantCulture, $"--port={Recovery.Port}"),
                 string.Create(CultureInfo.InvariantCulture, $"--jobs={_server.Options.Backup!.Processes}"),
             ],
-            new Dictionary<string, string?>(), cancellationToken);
+            new Dictionary<string, string?> { ["PGOPTIONS"] = $"{OwnSession.Options} -c idle_session_timeout=0{timeouts}" },
+            cancellationToken);
     }
 
-    public async Task PromoteAsync(int timeline, CancellationToken cancellationToken)
+    public async Task<DataSurvey> ExamineAsync(CancellationToken cancellationToken)
     {
-        _skipped = new SkippedTimelines(Directory, _server.Owner).SkipTo(timeline);
-        await Recovery.PromoteAsync(cancellationToken);
+        var survey = await Surveyor.ReadAsync(cancellationToken);
+
+        // ALTER SUBSCRIPTION would fire event triggers.
+        await Recovery.QueryAsync("UPDATE pg_subscription SET subenabled = false WHERE subenabled", cancellationToken);
+        await SetPasswordsAsync(cancellationToken);
+        return survey;
     }
 
     public async Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken)
     {
-        var archived = (await CatalogReader.ReadAsync(_engine, cancellationToken))
+        var archived = (await CatalogReader.ReadAsync(_engine, CatalogDepth.RecentWal, cancellationToken))
             .Histories.Select(h => TimelineHistory.FileName(h.Timeline));
         await SetPasswordsAsync(cancellationToken);
-        await Recovery.StopAsync(cancellationToken);
-        var data = await ControlData.ReadAsync(Directory, _server.FindBinDirectory(), _server.Owner, _server.Time, cancellationToken);
+        await Recovery.Temporary.StopAsync(cancellationToken);
+        var data = await Recovery.ReadControlAsync(cancellationToken);
         if (data.Control.State != ControlState.ShutDown)
         {
             throw new PgClusterException(
@@ -84,19 +98,32 @@ internal sealed class RestoredCopy : IRestoredCopy
         return (data.Control.Timeline, data.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture));
     }
 
-    public SideServerRecord Describe() => new(Server, Recovery.SocketDirectory, _skipped);
+    public SideServerRecord Describe() => new(Server, Recovery.Temporary.Home, _skipped);
 
     public void Keep() => _isKept = true;
 
     public ValueTask DisposeAsync() => Recovery.DisposeAsync();
 
-    internal async Task RecoverAsync(RecoveryTarget target, string label, CancellationToken cancellationToken)
+    internal async Task RecoverAsync(RecoveryPlan plan, Action<string> progress, CancellationToken cancellationToken)
     {
-        var reached = await Recovery.RecoverAsync(target, cancellationToken);
+        _skipped = new SkippedTimelines(Directory, _server.Owner).SkipTo(plan.NewTimeline, above: plan.Target.Timeline);
+        foreach (var name in _skipped.Where(name => File.Exists(Path.Combine(_places.CollectedWal, name))))
+        {
+            // The archive must get the real history of a timeline, so that the timeline stays restorable.
+            PrivateDirectory.CopyFile(
+                Path.Combine(_places.CollectedWal, name), Path.Combine(Directory, BackupLocation.Wal, name), _server.Owner);
+        }
+
+        progress("replaying WAL");
+        await Recovery.PromoteAtAsync(
+            plan.Target, at => progress(string.Create(CultureInfo.InvariantCulture, $"replaying WAL, {plan.PercentAt(at)}%")),
+            cancellationToken);
+        var reached = await Recovery.QueryAsync("SELECT pg_last_wal_replay_lsn()::text", cancellationToken);
         var commit = await Recovery.QueryAsync("SELECT to_json(pg_last_xact_replay_timestamp()) #>> '{}'", cancellationToken);
-        Server = new(_server.Options.NodeName, _server.Options.Host, Recovery.Port, label, reached.ToString())
+        Server = new(_server.Options.NodeName, _server.Options.Host, Recovery.Port, plan.Backup.Label, reached!)
         {
             LastCommitAt = DateTimeOffset.TryParse(commit, CultureInfo.InvariantCulture, out var time) ? time : null,
+            Timeline = LocalWal.NewestTimeline(Directory, plan.Target.Timeline),
         };
     }
 
@@ -115,7 +142,7 @@ internal sealed class RestoredCopy : IRestoredCopy
                     + $"ELSE 'CREATE ROLE %I LOGIN REPLICATION' END, '{name}')",
                 cancellationToken);
             var clause = password is null ? "" : $" PASSWORD '{ScramVerifier.Of(password)}'";
-            await Recovery.QueryAsync($"SET TRANSACTION READ WRITE; {statement}{clause}", cancellationToken);
+            await Recovery.QueryAsync(statement + clause, cancellationToken);
         }
     }
 

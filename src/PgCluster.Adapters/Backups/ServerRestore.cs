@@ -1,44 +1,46 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 
 /// <summary>Restores into DATADIR.pgcluster-restore, from where renames can put the copy in place.</summary>
-internal sealed partial class ServerRestore(ServerInstance server, ServerSettings settings, PgBackRest engine) : IServerRestore
+internal sealed class ServerRestore(ServerInstance server, ServerSettings settings, PgBackRest engine, StandbyCopy standbyCopy)
+    : IServerRestore
 {
-    private const string ReplacedPrefix = "before-restore-";
-
     private readonly RestorePlaces _places = new(server);
+    private readonly RelationFiles _relations = new(server);
+    private readonly BackupFiles _files = new(server, engine);
 
-    public async Task<IRestoredCopy> RecoverAsync(
-        RecoveryOrder order, BackupChoice choice, Action<string> progress, CancellationToken cancellationToken)
+    public Task<IReadOnlyList<WalLandmark>> ReadLandmarksAsync(WalSpan span, ulong segment, CancellationToken cancellationToken) =>
+        new WalLandmarks(server, engine, _places).ReadAsync(span, segment, cancellationToken);
+
+    public Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken) =>
+        new DataSurveyor(server, database => server.Options with { Database = database }).ReadAsync(cancellationToken);
+
+    public async Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken) => _files.Reserve(
+        $"the restore of {backup.Label}", backup.DatabaseBytes - (isInPlace ? _relations.Bytes : 0),
+        _places.Create(backup.Label, await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken)));
+
+    public async Task TakeOwnFilesAsync(CancellationToken cancellationToken)
     {
-        var access = order.Purpose is RecoveryPurposes.Restore or RecoveryPurposes.ScriptedTest
-            ? await SideServerAccess.ReadAsync(server, settings, cancellationToken)
-            : null;
-        if (order.Purpose == RecoveryPurposes.Restore)
-        {
-            access =
-                access! with { Settings = new Dictionary<string, string>(access.Settings) { ["default_transaction_read_only"] = "on" } };
-        }
+        await _relations.GiveUpAsync(cancellationToken);
+        _relations.Take(_places.Read());
+    }
 
+    public async Task<IRestoredCopy> RecoverAsync(RecoveryPlan plan, Action<string> progress, CancellationToken cancellationToken)
+    {
+        var access = plan.Purpose is RecoveryPurposes.Restore or RecoveryPurposes.ScriptedTest
+            ? await SideServerAccess.ReadAsync(server, settings, plan.Purpose == RecoveryPurposes.Restore, cancellationToken)
+            : null;
+        await RestoreFilesAsync(plan.Backup, progress, cancellationToken);
         using var ports = new LoopbackPorts();
-        var copy = await RestoreAsync(
-            choice.Backup, access, access is null ? server.Options.Port : ports.Take(), progress, cancellationToken);
+        var copy = new RestoredCopy(server, engine, _places, access, access is null ? server.Options.Port : ports.Take());
         try
         {
-            progress("replaying WAL");
-            var target = new RecoveryTarget(choice.Range.Timeline) { Time = order.Time, Lsn = order.Lsn, Name = order.RestorePoint };
-            await copy.RecoverAsync(
-                target is { Time: null, Lsn: null, Name: null }
-                    ? target with { Lsn = await FindLastRecordAsync(choice.Range.LastSegment, cancellationToken), Inclusive = true }
-                    : target,
-                choice.Backup.Label, cancellationToken);
+            await copy.RecoverAsync(plan, progress, cancellationToken);
             return copy;
         }
         catch
@@ -48,18 +50,45 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
         }
     }
 
-    public Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
-        Func<Lsn, ClusterBackup> backupBefore, Action<string> progress, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
+        LossEvent loss, Func<Lsn, Task<ClusterBackup>> backupBefore, Action<string> progress, CancellationToken cancellationToken)
     {
         progress("reading the discarded WAL");
-        return new LostWriteFinder(server).FindAsync(
+        var fetched = loss is { Archived: { } end, Timeline: { } timeline }
+            && end.History.ForkFrom(LocalWal.ReadHistory(server.InData(BackupLocation.Wal), timeline))?.Lsn is { } begin
+            ? await new WalLandmarks(server, engine, _places).FetchAllAsync(end with { Begin = begin }, cancellationToken)
+            : null;
+        return await new LostWriteFinder(server) { Event = loss, WalDirectory = fetched }.FindAsync(
             async (fork, token) =>
             {
-                var copy = await RestoreAsync(backupBefore(fork.Lsn!.Value), null, server.Options.Port, progress, token);
+                var backup = await backupBefore(fork.Lsn);
+                await ReserveAsync(backup, isInPlace: false, token);
+                await RestoreFilesAsync(backup, progress, token);
                 progress("comparing the changed rows");
-                return copy.Recovery;
+                return new RestoredCopy(server, engine, _places, null, server.Options.Port).Recovery;
             },
             cancellationToken);
+    }
+
+    public Task CopySideServerAsync(
+        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken) =>
+        standbyCopy.TakeAsync(restoreId, node, port, progress, cancellationToken);
+
+    public async Task PrepareReinitializationAsync(RestoreRecord restore, CancellationToken cancellationToken)
+    {
+        try
+        {
+            standbyCopy.Accept(restore.Id);
+            if (restore.IsInPlace == true)
+            {
+                await _relations.GiveUpAsync(cancellationToken);
+                _relations.Take([]);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw server.Unavailable("could not be prepared for its base backup", e);
+        }
     }
 
     public IRestoredCopy? Adopt(SideServerRecord record) =>
@@ -69,8 +98,8 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
 
     public async Task RemoveCopyAsync(CancellationToken cancellationToken)
     {
+        await TemporaryServer.EndAsync(_places.Data.Copy, server.Time);
         await engine.KillLeftoversAsync(_places.Data.Work, cancellationToken);
-        await RecoveryServer.EndAsync(_places.Data.Copy, server.Time);
         _places.Remove();
     }
 
@@ -81,6 +110,13 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
         {
             await DataDirectoryProcesses.KillAllAsync(server.Options.DataDirectory, server.Time, cancellationToken);
             new BackupSwap(_places.Data, server.Owner).TakeBack();
+            if (_places.PreparedFor == restoreId && Directory.Exists(Path.Combine(ReplacedBy(restoreId), "global")))
+            {
+                // The agent was interrupted after the swap.
+                FinishInstallation(restoreId);
+                return;
+            }
+
             if (_places.PreparedFor != restoreId)
             {
                 throw server.Unavailable(
@@ -95,9 +131,8 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
             settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets, _places.Data.Copy);
             var replacement = new DataReplacement(places, server.Owner);
             replacement.LinkCopy();
-            replacement.Swap(ReplacedPrefix + restoreId);
-            server.Rewinding().Remove();
-            _places.Remove();
+            replacement.Swap(RestorePlaces.ReplacedPrefix + restoreId);
+            FinishInstallation(restoreId);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -109,7 +144,7 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
     {
         try
         {
-            return FindReplaced().Any();
+            return _places.FindReplaced().Any();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
         {
@@ -119,7 +154,7 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
 
     public IReadOnlyList<string> RemoveReplaced()
     {
-        var found = FindReplaced().ToList();
+        var found = _places.FindReplaced().ToList();
         foreach (var directory in found)
         {
             if (DataDirectoryProcesses.FindPostmaster(directory) is not null)
@@ -132,54 +167,26 @@ internal sealed partial class ServerRestore(ServerInstance server, ServerSetting
         return found;
     }
 
-    private IEnumerable<string> FindReplaced() =>
-        BackupLocation.Find(server.Options.DataDirectory).Select(place => place.Named(ReplacedPrefix))
-            .SelectMany(prefix => Directory.GetDirectories(Path.GetDirectoryName(prefix)!)
-                .Where(path => path.StartsWith(prefix, StringComparison.Ordinal)));
+    private string ReplacedBy(string restoreId) => _places.Data.Named(RestorePlaces.ReplacedPrefix + restoreId);
 
-    private async Task<RestoredCopy> RestoreAsync(
-        ClusterBackup backup, SideServerAccess? access, int port, Action<string> progress, CancellationToken cancellationToken)
+    private void FinishInstallation(string restoreId)
     {
-        await RemoveCopyAsync(cancellationToken);
+        if (Directory.Exists(_places.CollectedWal) && Directory.Exists(ReplacedBy(restoreId)))
+        {
+            using var rights = FileSystemIdentity.Of(server.Owner);
+            Directory.Move(_places.CollectedWal, Path.Combine(ReplacedBy(restoreId), RestorePlaces.CollectedWalName));
+        }
+
+        server.Rewinding().Remove();
+        _places.Remove();
+    }
+
+    private Task RestoreFilesAsync(ClusterBackup backup, Action<string> progress, CancellationToken cancellationToken)
+    {
         progress($"restoring backup {backup.Label}");
-        try
-        {
-            var places = _places.Create(backup.Label, await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken));
-            await new BackupFiles(server, engine).RestoreAsync(
-                backup, places, isDelta: false,
-                percent => progress(string.Create(CultureInfo.InvariantCulture, $"restoring backup {backup.Label}, {percent}%")),
-                cancellationToken);
-            return new RestoredCopy(server, engine, _places, access, port);
-        }
-        catch
-        {
-            await RemoveCopyAsync(CancellationToken.None);
-            throw;
-        }
+        return _files.RestoreAsync(
+            backup, _places.Read(),
+            percent => progress(string.Create(CultureInfo.InvariantCulture, $"restoring backup {backup.Label}, {percent}%")),
+            cancellationToken);
     }
-
-    /// <summary>A recovery without a target would take an unreachable repository for the end of the WAL.</summary>
-    private async Task<Lsn> FindLastRecordAsync(string segment, CancellationToken cancellationToken)
-    {
-        var (file, last) = (Path.Combine(_places.Data.Work, segment), default(Lsn?));
-        await engine.QueryAsync(["--pg1-path=" + _places.Data.Copy, "--no-archive-async", "archive-get", segment, file], cancellationToken);
-
-        // pg_waldump fails at a record that continues in the next segment.
-        var command = new ProgramCommand(Path.Combine(server.FindBinDirectory(), "pg_waldump"), [file])
-        {
-            Account = server.Owner,
-            WorkingDirectory = "/",
-            TakeOutputLine = line =>
-            {
-                last = RecordPosition().Match(line) is { Success: true } match ? Lsn.Parse(match.Groups[1].Value) : last;
-                return true;
-            },
-        };
-        var result = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, server.Time, cancellationToken);
-        return last ?? throw new PgClusterException(
-            Reason.RestoreFailed, $"the last archived WAL segment {segment} has no complete record: {result.Error.Trim()}");
-    }
-
-    [GeneratedRegex("^rmgr: .*?, lsn: ([0-9A-F]+/[0-9A-F]+),")]
-    private static partial Regex RecordPosition();
 }

@@ -8,16 +8,21 @@ namespace PgCluster.Adapters.Backups;
 /// </summary>
 internal sealed record SideServerAccess(IReadOnlyDictionary<string, string> Settings, IReadOnlyList<string> Rules)
 {
-    private static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file"];
-
+    /// <param name="mayReplaceCluster">True for the server of a restore, which keeps its new WAL for the archive.</param>
     internal static async Task<SideServerAccess> ReadAsync(
-        ServerInstance server, ServerSettings settings, CancellationToken cancellationToken)
+        ServerInstance server, ServerSettings settings, bool mayReplaceCluster, CancellationToken cancellationToken)
     {
         var values = new Dictionary<string, string> { ["listen_addresses"] = server.Options.Host };
+        if (mayReplaceCluster)
+        {
+            // archive_command is empty.
+            (values["archive_mode"], values["default_transaction_read_only"]) = ("on", "on");
+        }
+
         if (await settings.ReadConfiguredAsync("ssl", cancellationToken) == "on")
         {
             values["ssl"] = "on";
-            foreach (var name in TlsFiles)
+            foreach (var name in ConfigurationTrial.TlsFiles)
             {
                 values[name] = await settings.ReadConfiguredAsync(name, cancellationToken) is { } file ? server.InData(file) : "";
             }

@@ -4,12 +4,16 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 
 /// <summary>Takes a standby's files from the backup repository, which spares the primary a base backup.</summary>
-internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRest engine)
+internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRest engine, StandbyCopy prepared)
 {
+    // The repository is only a shortcut, and the standby is stopped meanwhile.
+    private static readonly TimeSpan ChoiceTimeout = TimeSpan.FromSeconds(15);
+
     // A standby from the repository that did not begin to stream is replaced by a base backup.
     private bool _isUnconfirmed;
 
@@ -17,24 +21,35 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
     internal async Task<bool> TryRestoreAsync(
         UpstreamLink link, IReadOnlyList<BackupLocation> places, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
+        if (prepared.TryMoveTo(places))
+        {
+            LogPrepared(server.Logger);
+            await CopyConfigurationAsync(link, places[0].Copy, cancellationToken);
+            return true;
+        }
+
+        using var limit = new TimeLimit(ChoiceTimeout, server.Time, cancellationToken);
         try
         {
-            if (_isUnconfirmed || await ChooseAsync(link, places, cancellationToken) is not { } backup)
+            if (_isUnconfirmed || engine.Config.ReadOnly || await ChooseAsync(link, places, limit.Token) is not { } backup)
             {
                 return false;
             }
 
             _isUnconfirmed = true;
             LogRestoring(server.Logger, backup.Label);
-            await new BackupFiles(server, engine).RestoreAsync(
-                backup, places, isDelta: true, percent => progress?.Invoke(new(backup.DatabaseBytes / 100 * percent, backup.DatabaseBytes)),
+            var files = new BackupFiles(server, engine);
+            files.Reserve($"the restore of {backup.Label}", backup.DatabaseBytes, places);
+            await files.CopyRelationsAsync(places, cancellationToken);
+            await files.RestoreAsync(
+                backup, places, percent => progress?.Invoke(new(backup.DatabaseBytes / 100 * percent, backup.DatabaseBytes)),
                 cancellationToken);
             await CopyConfigurationAsync(link, places[0].Copy, cancellationToken);
             return true;
         }
-        catch (PgClusterException e)
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            LogUnusable(server.Logger, e.Message);
+            LogUnusable(server.Logger, e is PgClusterException ? e.Message : "it did not respond in time");
             places.Select(place => place.Copy).Where(Directory.Exists).ToList().ForEach(copy => Directory.Delete(copy, recursive: true));
             return false;
         }
@@ -49,13 +64,14 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
     {
         await engine.KillLeftoversAsync(places[0].Work, cancellationToken);
         var upstream = await link.ReadAsync(cancellationToken);
-        if (RestoreRule.BackupForStandby(await CatalogReader.ReadAsync(engine, cancellationToken), upstream) is not { } backup)
+        var catalog = await CatalogReader.ReadAsync(engine, CatalogDepth.RecentWal, cancellationToken);
+        if (RestoreRule.BackupForStandby(catalog, upstream) is not { } backup)
         {
             return null;
         }
 
-        var tablespaces = (await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken)).Select(one => one.Oid);
-        return tablespaces.ToHashSet().SetEquals(places.Where(place => place.IsTablespace).Select(place => Path.GetFileName(place.Link)))
+        var tablespaces = (await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken)).Select(one => one.Link);
+        return tablespaces.ToHashSet().SetEquals(places.Where(place => place.IsTablespace).Select(place => place.Link))
             ? backup
             : null;
     }
@@ -81,4 +97,7 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
 
     [LoggerMessage(2511, LogLevel.Warning, "Taking a base backup, because the backup repository cannot be used: {Error}")]
     private static partial void LogUnusable(ILogger logger, string error);
+
+    [LoggerMessage(2512, LogLevel.Information, "Using the copy of the side server instead of taking a base backup")]
+    private static partial void LogPrepared(ILogger logger);
 }

@@ -13,6 +13,19 @@ internal sealed class GrpcBackupAgent(string node, BackupAgent.BackupAgentClient
     public async Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) =>
         Parse(await CallAsync(agent.SurveyBackupsAsync(new(), cancellationToken: cancellationToken)), EngineJson.Default.BackupSurvey);
 
+    public async Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken) =>
+        Parse(await CallAsync(agent.SurveyRestoreAsync(new(), cancellationToken: cancellationToken)), EngineJson.Default.BackupSurvey);
+
+    public async Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken) =>
+        Parse(await CallAsync(agent.ListWalAsync(new(), cancellationToken: cancellationToken)), EngineJson.Default.WalSources);
+
+    public async Task<ReadOnlyMemory<byte>> ReadWalAsync(string directory, string name, int offset, CancellationToken cancellationToken) =>
+        (await CallAsync(agent.ReadWalAsync(new() { Directory = directory, Name = name, Offset = offset }, null, null, cancellationToken)))
+            .Content.Memory;
+
+    public Task RemoveBackupAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken) =>
+        CallAsync(agent.RemoveBackupAsync(new() { Labels = { confirmed } }, cancellationToken: cancellationToken));
+
     public Task StartRecoveryAsync(RecoveryOrder order, CancellationToken cancellationToken) => CallAsync(agent.StartRecoveryAsync(
         new() { OrderJson = JsonSerializer.Serialize(order, EngineJson.Default.RecoveryOrder) }, cancellationToken: cancellationToken));
 
@@ -46,7 +59,7 @@ internal sealed class GrpcBackupAgent(string node, BackupAgent.BackupAgentClient
         }
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
-            throw new PgClusterException(Reason.NotSupportedHere, $"the agent of {node} is too old to manage backups", e) { Target = node };
+            throw new PgClusterException(Reason.NotSupportedHere, $"the agent of {node} is too old for this request", e) { Target = node };
         }
     }
 }

@@ -17,9 +17,6 @@ internal sealed class BaseBackup(
     /// <summary>True when the copy was restored from the backup repository, and so needs WAL from the archive.</summary>
     internal bool IsFromRepository { get; private set; }
 
-    /// <summary>Keeps the WAL between the backup and the first streaming.</summary>
-    private string[] Slot => link.Upstream.Slot is { Length: > 0 } slot ? ["--slot=" + slot] : [];
-
     /// <summary>Where the node's own configuration lies while it is copied.</summary>
     internal static string OwnFiles(BackupLocation data) => Path.Combine(data.Work, "own");
 
@@ -56,14 +53,7 @@ internal sealed class BaseBackup(
             IsFromRepository = repository is not null && await repository.TryRestoreAsync(link, _places, progress, cancellationToken);
             if (!IsFromRepository)
             {
-                var (source, environment) = link.ReplicationArguments("pgcluster-clone");
-                await tools.CopyAsync(
-                    "pg_basebackup",
-                    [
-                        .. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password",
-                        .. Slot,
-                    ],
-                    environment, progress, cancellationToken);
+                await RunAsync(link, tools, _places, tablespaces, progress, cancellationToken);
             }
 
             if (own is not null)
@@ -80,6 +70,20 @@ internal sealed class BaseBackup(
             RemoveLeftovers(_places);
             throw;
         }
+    }
+
+    /// <summary>Runs pg_basebackup into the copies of these places. The upstream's slot, if there is one, retains the WAL.</summary>
+    /// <param name="tablespaces">The locations on the upstream.</param>
+    internal static Task RunAsync(
+        UpstreamLink link, RejoinTools tools, IReadOnlyList<BackupLocation> places, IReadOnlyList<BackupLocation> tablespaces,
+        Action<CopyProgress>? progress, CancellationToken cancellationToken)
+    {
+        var (source, environment) = link.ReplicationArguments("pgcluster-clone");
+        string[] slot = link.Upstream.Slot is { Length: > 0 } name ? ["--slot=" + name] : [];
+        return tools.CopyAsync(
+            "pg_basebackup",
+            [.. places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. slot],
+            environment, progress, cancellationToken);
 
         string ArgumentOf(BackupLocation place) => place.IsTablespace
             ? $"--tablespace-mapping={Escape(tablespaces.Single(theirs => theirs.Link == place.Link).Location)}={Escape(place.Copy)}"

@@ -50,8 +50,11 @@ internal sealed class LocalPostgresServer : IPostgresServer
         {
             var engine = new PgBackRest(server, backup);
             var archiving = new ArchiveSettings(server, db, settings, engine);
-            Backups = new(new BackupRepository(server, db, engine, archiving), new ServerRestore(server, settings, engine));
-            fromBackup = new(server, engine);
+            var standbyCopy = new StandbyCopy(server, upstreamConfig, new(server, engine));
+            Backups = new(
+                new BackupRepository(server, db, engine, archiving), new ServerRestore(server, settings, engine, standbyCopy),
+                new NodeWalFiles(server, engine));
+            fromBackup = new(server, engine, standbyCopy);
         }
 
         Queries = new ServerQueries(server, db);

@@ -109,7 +109,7 @@ internal sealed class PostgresAutoConf
         return true;
     }
 
-    private static string Line(string name, string value) =>
+    internal static string Line(string name, string value) =>
         $"{name} = '{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
 
     private static bool IsSetting(string line, string name, string value) =>

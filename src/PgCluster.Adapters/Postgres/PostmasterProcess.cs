@@ -1,5 +1,6 @@
 using System.Globalization;
 using Npgsql;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
@@ -101,6 +102,11 @@ internal sealed class PostmasterProcess(
             });
         }
 
+        if (mode != ShutdownMode.UntilCheckpoint)
+        {
+            AsyncArchiver.Stop(server.Options);
+        }
+
         var control = await server.ReadControlAsync(cancellationToken);
         if (!control.IsClean)
         {
@@ -199,9 +205,10 @@ internal sealed class PostmasterProcess(
     {
         if (server.Rewinding().Phase is { } phase and not RewindPhase.None)
         {
-            throw server.Unavailable(
-                $"cannot be started: a rewind of its data directory did not finish (phase {phase}); run Repair-PgClusterNode to rewind or "
-                    + $"reinitialize it");
+            throw server.Unavailable(phase == RewindPhase.Emptied
+                ? "cannot be started: a restore in place has taken its files; finish that restore, or run Repair-PgClusterNode"
+                : $"cannot be started: a rewind of its data directory did not finish (phase {phase}); run Repair-PgClusterNode to rewind "
+                    + "or reinitialize it");
         }
 
         LetGoOfListeners();

@@ -62,6 +62,7 @@ internal sealed class RejoinInspection(
             Checkpoint = control.Control.CheckpointLsn,
             CanBeRewound = control.CanBeRewound,
             HalfRewound = server.Rewinding().Phase != RewindPhase.None,
+            IsEmptied = server.Rewinding().Phase == RewindPhase.Emptied,
         };
         if (status is { State: NodeState.Running or NodeState.NotStreaming, Timeline: > 0 })
         {

@@ -86,4 +86,7 @@ internal enum RewindPhase
 
     /// <summary>pg_rewind came to its end; the node's own configuration may be missing.</summary>
     Rewound,
+
+    /// <summary>A restore in place has taken the relation files. Only a base backup or a restore makes the node usable again.</summary>
+    Emptied,
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Npgsql;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.State;
 
@@ -92,6 +93,7 @@ internal sealed class ServerStatusReader(
 
     private async Task<PostgresStatus> ProbeDownAsync(CancellationToken cancellationToken)
     {
+        AsyncArchiver.Stop(server.Options);
         var status = new PostgresStatus { State = NodeState.Unknown };
         try
         {
@@ -113,7 +115,9 @@ internal sealed class ServerStatusReader(
                 Lsn = control.CheckpointLsn,
                 SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
                 ServerVersion = PostgresBinaries.ReadMajor(server.Options.DataDirectory)?.ToString(CultureInfo.InvariantCulture),
-                Evidence = isFreshBackup
+                Evidence = server.Rewinding().Phase == RewindPhase.Emptied
+                    ? "PostgreSQL is not running; a restore in place has taken its relation files"
+                    : isFreshBackup
                     ? "PostgreSQL is not running; the data directory is a base backup that has never been started"
                     : $"PostgreSQL is not running; pg_control has state {control.State} and checkpoint {control.CheckpointLsn}",
             };

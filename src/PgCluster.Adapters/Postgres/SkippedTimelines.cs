@@ -16,10 +16,10 @@ internal sealed class SkippedTimelines(string dataDirectory, OsAccount? owner)
     private readonly string _wal = Path.Combine(dataDirectory, "pg_wal");
 
     /// <summary>Writes the missing files below a timeline, and returns their names.</summary>
-    internal IReadOnlyList<string> SkipTo(int timeline)
+    internal IReadOnlyList<string> SkipTo(int timeline, int above = 1)
     {
         List<string> written = [];
-        for (var skipped = timeline - 1; skipped > 1 && !File.Exists(InWal(TimelineHistory.FileName(skipped))); skipped--)
+        for (var skipped = timeline - 1; skipped > above && !File.Exists(InWal(TimelineHistory.FileName(skipped))); skipped--)
         {
             written.Insert(0, TimelineHistory.FileName(skipped));
         }

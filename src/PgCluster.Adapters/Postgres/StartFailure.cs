@@ -18,7 +18,7 @@ internal static class StartFailure
     /// <param name="log">The end of the server's log.</param>
     internal static string? Find(string log)
     {
-        var lines = log.Split('\n');
+        var lines = log.Replace("PANIC:", Fatal, StringComparison.Ordinal).Split('\n');
         var at = Array.FindIndex(lines, line => After(line, Fatal) is { } message && !message.StartsWith(NotYet, StringComparison.Ordinal));
         return at < 0 ? null
             : at + 1 < lines.Length && After(lines[at + 1], Detail) is { } detail ? $"{After(lines[at], Fatal)}: {detail}"

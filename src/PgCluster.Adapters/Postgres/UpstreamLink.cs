@@ -74,6 +74,19 @@ internal sealed class UpstreamLink
         }
     }
 
+    /// <summary>A link to another server on the same host, with the passwords that the password file has for this one.</summary>
+    internal UpstreamLink AtPort(int port)
+    {
+        var replication = _replication.With("port", port.ToString(CultureInfo.InvariantCulture))
+            .With("password", Password(_replication, "replication") ?? "");
+        return new(
+            _options with { Password = Password(Superuser, _database.Name) }, Upstream with { Port = port, Slot = null },
+            replication.ToString(), _database);
+
+        string? Password(ConnectionInfo info, string database) =>
+            PasswordOf(info) ?? PasswordFile.Lookup(info["passfile"], Upstream.Host, Upstream.Port, database, info["user"] ?? "");
+    }
+
     /// <summary>
     /// Where the upstream is (IDENTIFY_SYSTEM, which says so of a standby as well), how it came there, and how far its WAL goes back. The
     /// history file is read by SQL, because Npgsql cannot read the answer that servers from 15 on give to TIMELINE_HISTORY.

@@ -29,6 +29,9 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
     /// <summary>Ends a search for the end of much WAL.</summary>
     internal CancellationToken Cancellation { get; init; }
 
+    /// <summary>The segment whose absence has ended the last read; null when that read had its files.</summary>
+    internal ulong? MissingSegment => _segment.File is null ? _segment.Number : null;
+
     /// <summary>
     /// Where the last whole record ends, reading on from <paramref name="start"/>; null when not even that one can be read.
     /// </summary>
@@ -142,6 +145,48 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
             new Lsn(begin), new Lsn(end), new Lsn(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(8))), manager, info);
     }
 
+    /// <summary>Where the first record begins in a segment; null when an earlier record fills it, or it is missing.</summary>
+    internal Lsn? FindFirstRecord(ulong segment)
+    {
+        var pageBytes = (ulong)_page.Length;
+        for (var page = segment * _segmentBytes; page < (segment + 1) * _segmentBytes && LoadPage(page, false, out _); page += pageBytes)
+        {
+            var rest = LoadPage(page, continues: true, out _) ? BinaryPrimitives.ReadUInt32LittleEndian(_page.AsSpan(16)) : 0UL;
+            if (SkipPageHeader(page) + ((rest + Alignment - 1) / Alignment * Alignment) is var begin && begin < page + pageBytes)
+            {
+                return new Lsn(begin);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>The first bytes of the main data of a record that refers to no block.</summary>
+    internal byte[] ReadData(WalRecord record, int count)
+    {
+        const byte TopTransaction = 252, Origin = 253, LongData = 254;
+        var at = record.Begin.Value;
+        var id = Take(RecordHeader + 1)[^1];
+        while (id is Origin or TopTransaction)
+        {
+            id = Take(id == Origin ? 3 : 5)[^1];
+        }
+
+        Take(id == LongData ? 4 : 1);
+        return Take(count);
+
+        byte[] Take(int length)
+        {
+            var bytes = new byte[length];
+            for (var i = 0; i < length && LoadPage(at = SkipPageHeader(at), false, out _); i++)
+            {
+                bytes[i] = At(at++)[0];
+            }
+
+            return bytes;
+        }
+    }
+
     public void Dispose() => _segment.File?.Dispose();
 
     /// <summary>Reads a record's header and sums up the rest, across pages. Where it ends; null when a page does not continue it.</summary>
@@ -219,7 +264,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
     /// <summary>A segment of the latest timeline that has it.</summary>
     private FileStream? Open(ulong number)
     {
-        if (_segment.Number == number)
+        if (_segment.Number == number && _segment.File is not null)
         {
             return _segment.File;
         }
@@ -258,9 +303,23 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
 /// <param name="Info">What it is to that manager, the high four bits.</param>
 internal sealed record WalRecord(Lsn Begin, Lsn End, Lsn Previous, byte Manager, byte Info)
 {
+    private const byte Transaction = 1, Database = 4, Tablespace = 5, Heap = 10;
     private const byte ShutdownCheckpoint = 0x00;
     private const byte OnlineCheckpoint = 0x10;
     internal const byte SegmentSwitch = 0x40;
 
     internal bool IsCheckpoint => Manager == 0 && (Info is ShutdownCheckpoint or OnlineCheckpoint);
+
+    internal bool IsRestorePoint => Manager == 0 && Info == 0x70;
+
+    internal bool IsCommit => Manager == Transaction && Operation is 0x00 or 0x30;
+
+    internal bool IsAbort => Manager == Transaction && Operation is 0x20 or 0x40;
+
+    internal bool CreatesTablespace => Manager == Tablespace && Info == 0x00;
+
+    /// <summary>DROP DATABASE, for example, updates pg_database in place and removes the files before it commits.</summary>
+    internal bool OutlastsRollback => Manager is Database or Tablespace || (Manager == Heap && Operation == 0x70);
+
+    private int Operation => Info & 0x70;
 }

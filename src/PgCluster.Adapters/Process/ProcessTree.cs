@@ -25,7 +25,9 @@ internal static class ProcessTree
 
     /// <summary>The children whose command line, as ps shows it, has this word.</summary>
     internal static IReadOnlyList<ProcessIdentity> ChildrenTitled(int pid, string word) =>
-        [.. ChildrenOf(pid).Where(child => Read(child.Pid, "cmdline").Split(' ', '\0').Contains(word, StringComparer.Ordinal))];
+        [.. ChildrenOf(pid).Where(child => HasTitle(child.Pid, word))];
+
+    internal static bool HasTitle(int pid, string word) => Read(pid, "cmdline").Split(' ', '\0').Contains(word, StringComparer.Ordinal);
 
     internal static TimeSpan AgeOf(ProcessIdentity process) =>
         TimeSpan.FromSeconds((BootClock.NowNanoseconds / 1e9) - ((double)process.StartTicks / TicksPerSecond));

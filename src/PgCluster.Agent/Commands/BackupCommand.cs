@@ -10,7 +10,7 @@ internal static class BackupCommand
     public static IProgress<string> Progress { get; } = new ErrorLines();
 
     public static Command Create() =>
-        new Command("backups", "Lists, takes and tests backups.") { CreateRanges(), CreateNew(), CreateTest() }
+        new Command("backups", "Lists, takes, tests and removes backups.") { CreateRanges(), CreateNew(), CreateTest(), CreateRemove() }
         .Also("backup").WithList("Lists the backups, oldest first.", async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -74,6 +74,32 @@ internal static class BackupCommand
             }
 
             return test.Passed ? ExitCodes.Done : ExitCodes.Failed;
+        });
+        return command;
+    }
+
+    private static Command CreateRemove()
+    {
+        var label = new Argument<string>("label") { Description = "The backup to remove." };
+        var command = new Command("remove", "Removes a backup, those that depend on it, and their WAL.") { label }.WithDryRun();
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var change = "";
+            if (await cluster.Backups.RemoveAsync(parsed.GetValue(label)!, AskAsync, cancellationToken) is not { } done)
+            {
+                return DryRun.IsAsked(parsed) ? DryRun.Show(parsed, change) : ExitCodes.Cancelled;
+            }
+
+            Output.Rows(parsed, done.Backups, OutputJson.Indented.Texts, ["Removed"], item => [item]);
+            return ExitCodes.Done;
+
+            async Task<bool> AskAsync(BackupRemoval removal)
+            {
+                change = $"remove the backups {removal}";
+                return !DryRun.IsAsked(parsed)
+                    && await OperationCommand.ConfirmAsync(parsed, $"This will {change}. Continue?", cancellationToken);
+            }
         });
         return command;
     }

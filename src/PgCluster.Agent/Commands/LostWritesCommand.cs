@@ -11,8 +11,12 @@ internal static class LostWritesCommand
         {
             Description = "The node that discarded the commits. Default: the former primary of the last automatic or forced failover.",
         };
+        var id = new Option<string?>("--id") { Description = "The id of a failover or a restore in the history." };
         var sql = new Option<bool>("--sql") { Description = "Print a psql script that repeats the changes." };
-        var command = new Command("lost-writes", "Lists the rows that were changed by the commits that a failover gave up.") { node, sql };
+        var command = new Command("lost-writes", "Lists the rows that were changed by the commits that a failover gave up.")
+        {
+            node, id, sql,
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             if (parsed.GetValue(sql) && parsed.GetValue(ConfigurationOptions.Json))
@@ -24,7 +28,8 @@ internal static class LostWritesCommand
             }
 
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var writes = await cluster.Backups.FindLostWritesAsync(parsed.GetValue(node), BackupCommand.Progress, cancellationToken);
+            var writes = await cluster.Backups.FindLostWritesAsync(
+                parsed.GetValue(node), BackupCommand.Progress, cancellationToken, parsed.GetValue(id));
             if (parsed.GetValue(sql))
             {
                 Console.Out.Write(LostWrite.ToScript(writes));

@@ -15,9 +15,14 @@ internal static class RestoreCommand
         var timeline = new Option<int?>("--timeline") { Description = "An abandoned timeline to restore. Default: the current one." };
         var label = new Option<string?>("--label") { Description = "The backup to start from. Default: the newest before the target." };
         var side = new Option<bool>("--side-server") { Description = "Leave the cluster as it is, and start a read-only server." };
+        var undo = new Option<bool>("--undo") { Description = "Restore the data that the latest restore has replaced, instead of --to." };
+        var node = new Option<string?>("--node") { Description = "The node that runs the recovery and becomes the primary." };
+        var inPlace = new Option<bool>("--in-place") { Description = "Stop a standby, and restore over its files." };
+        var force = new Option<bool>("--force") { Description = "Replace the cluster although a check of the restored data has failed." };
         var command = new Command("restore", "Restores the cluster, or a read-only side server, to a point in time.")
         {
-            to, point, timeline, label, side, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes,
+            to, point, timeline, label, side, undo, node, inPlace, force,
+            OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -29,11 +34,18 @@ internal static class RestoreCommand
                 Timeline = parsed.GetValue(timeline),
                 Label = parsed.GetValue(label),
                 SideServer = parsed.GetValue(side),
+                Undo = parsed.GetValue(undo),
+                Node = parsed.GetValue(node),
+                InPlace = parsed.GetValue(inPlace),
+                Force = parsed.GetValue(force),
                 Why = parsed.GetValue(OperationCommand.Why)!,
                 Actor = Caller.Name,
             };
             var progress = parsed.GetValue(ConfigurationOptions.Json) ? null : BackupCommand.Progress;
             var restore = await cluster.PrepareAsync(request, progress, cancellationToken);
+            restore.ReviewWith(
+                warning => progress?.Report($"warning: {warning}"),
+                change => OperationCommand.ConfirmAsync(parsed, change + ". Continue?", cancellationToken));
             return await new OperationCommand(parsed, restore)
             {
                 ShowPlan = (plan, json) =>
@@ -49,7 +61,7 @@ internal static class RestoreCommand
                 },
                 ShowJson = (report, _) =>
                     Output.Json(new(report, request.SideServer ? restore.Server : null), OutputJson.Indented.RestoreOutput),
-                Question = request.SideServer ? null : restore.Change + ". Continue?",
+                Question = request is { SideServer: true, InPlace: false } ? null : restore.Change + ". Continue?",
                 Summary = restore.Summarize,
             }.RunAsync(cancellationToken);
         });
@@ -59,22 +71,28 @@ internal static class RestoreCommand
     public static Command CreateComplete()
     {
         const string Change = "remove the side servers and the data directories that restores have replaced, and let backups expire";
+        var side = new Option<bool>("--side-server") { Description = "Remove only the side servers, to try another target." };
         var command = new Command("complete-restore", "Removes the data directory that a restore has replaced, and all side servers.")
-            .WithDryRun();
+        {
+            side,
+        }.WithDryRun();
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
+            var change = parsed.GetValue(side) ? "remove the side servers" : Change;
             if (DryRun.IsAsked(parsed))
             {
-                return DryRun.Show(parsed, Change);
+                return DryRun.Show(parsed, change);
             }
 
-            if (!await OperationCommand.ConfirmAsync(parsed, $"This will {Change}. Continue?", cancellationToken))
+            if (!await OperationCommand.ConfirmAsync(parsed, $"This will {change}. Continue?", cancellationToken))
             {
                 return ExitCodes.Cancelled;
             }
 
-            var (removed, skipped) = await cluster.Backups.CompleteRestoreAsync(cancellationToken);
+            var (removed, skipped) = parsed.GetValue(side)
+                ? await cluster.Backups.RemoveSideServersAsync(cancellationToken)
+                : await cluster.Backups.CompleteRestoreAsync(cancellationToken);
             foreach (var node in skipped)
             {
                 Console.Error.WriteLine($"warning: {node} was skipped, because its agent does not respond");

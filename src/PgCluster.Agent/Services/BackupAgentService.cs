@@ -18,10 +18,34 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
     public override async Task<BackupResponse> SurveyBackups(SurveyBackupsRequest request, ServerCallContext context) =>
         Respond(await agent.SurveyAsync(context.CancellationToken), EngineJson.Default.BackupSurvey);
 
+    public override async Task<BackupResponse> SurveyRestore(SurveyBackupsRequest request, ServerCallContext context) =>
+        Respond(await agent.SurveyForRestoreAsync(context.CancellationToken), EngineJson.Default.BackupSurvey);
+
+    public override async Task<BackupResponse> ListWal(ListWalRequest request, ServerCallContext context) =>
+        Respond(await agent.ListWalAsync(context.CancellationToken), EngineJson.Default.WalSources);
+
+    public override async Task<ReadWalResponse> ReadWal(ReadWalRequest request, ServerCallContext context)
+    {
+        var content = await agent.ReadWalAsync(request.Directory, request.Name, request.Offset, context.CancellationToken);
+        return new() { Content = ByteString.CopyFrom(content.Span) };
+    }
+
+    public override async Task<BackupResponse> RemoveBackup(RemoveBackupRequest request, ServerCallContext context)
+    {
+        RequireRightToLoseData(context);
+        await agent.RemoveBackupAsync(request.Labels, context.CancellationToken);
+        return new();
+    }
+
     public override async Task<BackupResponse> StartRecovery(StartRecoveryRequest request, ServerCallContext context)
     {
         var order = EngineJson.Read(request.OrderJson, EngineJson.Default.RecoveryOrder)
             ?? throw new PgClusterException(Reason.InvalidArgument, "could not parse the request for a recovery");
+        if (order.IsInPlace)
+        {
+            RequireRightToLoseData(context);
+        }
+
         await agent.StartRecoveryAsync(order, context.CancellationToken);
         return new();
     }
@@ -38,15 +62,24 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
     public override async Task<ReadLostWritesResponse> ReadLostWrites(ReadLostWritesRequest request, ServerCallContext context) =>
         new() { Json = ByteString.CopyFrom((await agent.ReadLostWritesAsync(request.Id, request.Offset, context.CancellationToken)).Span) };
 
-    public override async Task<BackupResponse> ReplaceCluster(ReplaceClusterRequest request, ServerCallContext context) =>
-        RestoreChecks.OfCaller(config, CallerAccess.NamesOf(context)) is { } refusal
-            ? throw new PgClusterException(Reason.NotPermitted, refusal.Evidence) { Remedy = refusal.Remedy }
-            : Respond(
-                await agent.ReplaceClusterAsync(PeerMessages.FromWire(request.Operation), request.Id, context.CancellationToken),
-                EngineJson.Default.RestoreRecord);
+    public override async Task<BackupResponse> ReplaceCluster(ReplaceClusterRequest request, ServerCallContext context)
+    {
+        RequireRightToLoseData(context);
+        return Respond(
+            await agent.ReplaceClusterAsync(PeerMessages.FromWire(request.Operation), request.Id, context.CancellationToken),
+            EngineJson.Default.RestoreRecord);
+    }
 
     public override async Task<CompleteRestoreResponse> CompleteRestore(CompleteRestoreRequest request, ServerCallContext context) =>
         new() { Removed = { await agent.CompleteRestoreAsync(context.CancellationToken) } };
 
     private static BackupResponse Respond<T>(T value, JsonTypeInfo<T> type) => new() { Json = JsonSerializer.Serialize(value, type) };
+
+    private void RequireRightToLoseData(ServerCallContext context)
+    {
+        if (RestoreChecks.OfCaller(config, CallerAccess.NamesOf(context)) is { } refusal)
+        {
+            throw new PgClusterException(Reason.NotPermitted, refusal.Evidence) { Remedy = refusal.Remedy };
+        }
+    }
 }

@@ -77,6 +77,7 @@ internal sealed class MetricsEndpoint(
         text.Gauge("pgcluster_replay_lag_bytes", "Replay lag of a standby behind the primary, in bytes of WAL; NaN if unknown.",
             standby is null ? 0 : End.BytesBehind(standby) ?? double.NaN);
         text.Gauge("pgcluster_archive_backlog_segments", "Number of WAL segments waiting to be archived.", status?.ArchiveBacklog ?? 0);
+        text.AddBackups(node.BackupStatus, TimeProvider.System.GetUtcNow());
         text.Gauge("pgcluster_slot_xmin_age", "Age in transactions of the oldest xmin or catalog_xmin of a replication slot.",
             status?.Slots.Max(s => s.XminAge) ?? 0);
         text.Gauge("pgcluster_suspended", "1 while the node is out of service.", node.IsSuspended ? 1 : 0);

@@ -8,16 +8,23 @@ namespace PgCluster.Commands;
 [OutputType(typeof(string))]
 public sealed class CompletePgClusterRestoreCommand : ClusterCmdlet
 {
+    /// <summary>Removes only the side servers, to try another target. The replaced data stays, and no backup expires.</summary>
+    [Parameter]
+    public SwitchParameter SideServer { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var change = $"Remove the side servers of cluster '{Session.Cluster}', and the data directories that restores have replaced";
+        var change = $"Remove the side servers of cluster '{Session.Cluster}'"
+            + (SideServer ? "" : ", and the data directories that restores have replaced");
         if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Complete-PgClusterRestore")).Yes)
         {
             return;
         }
 
-        var (removed, skipped) = await Client.Backups.CompleteRestoreAsync(cancellationToken);
+        var (removed, skipped) = SideServer
+            ? await Client.Backups.RemoveSideServersAsync(cancellationToken)
+            : await Client.Backups.CompleteRestoreAsync(cancellationToken);
         foreach (var node in skipped)
         {
             pipeline.Warning($"Node '{node}' was skipped, because its agent does not respond.");

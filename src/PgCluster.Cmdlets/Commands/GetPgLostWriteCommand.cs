@@ -15,11 +15,16 @@ public sealed class GetPgLostWriteCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string? Node { get; set; }
 
+    /// <summary>The id of a failover or a restore in <c>Get-PgClusterHistory</c>.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Id { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var progress = new TextProgress(pipeline, $"Lost writes of {Session.Cluster}");
-        foreach (var write in await Client.Backups.FindLostWritesAsync(Node, progress, cancellationToken))
+        foreach (var write in await Client.Backups.FindLostWritesAsync(Node, progress, cancellationToken, Id))
         {
             await pipeline.WriteAsync(write);
         }

@@ -17,7 +17,10 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     [ValidateNotNullOrEmpty]
     public object? To { get; set; }
 
-    /// <summary>The name that was passed to <c>pg_create_restore_point</c>. Specify it instead of <c>To</c>.</summary>
+    /// <summary>
+    /// The name that was passed to <c>pg_create_restore_point</c>, instead of <c>To</c>. Its newest use is restored or, with <c>Label</c>,
+    /// its first use after that backup.
+    /// </summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? RestorePoint { get; set; }
@@ -27,7 +30,7 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     [ValidateRange(1, int.MaxValue)]
     public int? Timeline { get; set; }
 
-    /// <summary>The backup to start from. The default is the newest one before the target, or the oldest one for a restore point.</summary>
+    /// <summary>The backup to start from. The default is the newest one before the target.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Label { get; set; }
@@ -38,6 +41,28 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     /// </summary>
     [Parameter]
     public SwitchParameter SideServer { get; set; }
+
+    /// <summary>Restores the data that the latest restore has replaced, up to its last commit. Specify it instead of <c>To</c>.</summary>
+    [Parameter]
+    public SwitchParameter Undo { get; set; }
+
+    /// <summary>The node that runs the recovery and becomes the primary. The default is the primary, or a standby if in place.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    [NameFromObject("node")]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string? Node { get; set; }
+
+    /// <summary>
+    /// Stops the node's server and restores over its files, so that no disk needs space for a second copy. After the replacement, the other
+    /// nodes delete their data before they take a base backup.
+    /// </summary>
+    [Parameter]
+    public SwitchParameter InPlace { get; set; }
+
+    /// <summary>Replaces the cluster although a check of the restored data has failed. It does not skip the confirmation.</summary>
+    [Parameter]
+    public SwitchParameter Force { get; set; }
 
     /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
@@ -59,14 +84,21 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
             Timeline = Timeline,
             Label = Label,
             SideServer = SideServer,
+            Undo = Undo,
+            Node = Node,
+            InPlace = InPlace,
+            Force = Force,
             Why = Reason,
             Actor = Caller.Name,
         };
         var restore = await Client.PrepareAsync(request, new TextProgress(pipeline, "Recovery"), cancellationToken);
-        await new OperationPrompt(pipeline, restore, $"Restore of {Session.Cluster}")
+        var title = $"Restore of {Session.Cluster}";
+        restore.ReviewWith(
+            pipeline.Warning, async change => (await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", title, true)).Yes);
+        await new OperationPrompt(pipeline, restore, title)
         {
             Change = restore.Change,
-            IsSevere = !SideServer,
+            IsSevere = !SideServer || InPlace,
             Preview = [restore.Details],
             Result = report => SideServer && report.Outcome == OperationOutcome.Succeeded ? restore.Server! : report,
             Summary = restore.Summarize,

@@ -24,6 +24,9 @@ internal abstract class AgentLoop
     /// <summary>The last leader and its WAL position, as last read; null if unknown, or if the agents do not elect leaders.</summary>
     public virtual LastLeader? LastLeader => null;
 
+    /// <inheritdoc cref="LongWork.BackupStatus"/>
+    public virtual BackupStatus? BackupStatus => null;
+
     /// <summary>The time since the main loop last began a round; zero before the first.</summary>
     public TimeSpan SinceRound => _roundAt is { } at ? Node.Time.GetElapsedTime(at) : TimeSpan.Zero;
 

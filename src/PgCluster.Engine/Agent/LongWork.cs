@@ -27,6 +27,9 @@ internal sealed class LongWork : IAsyncDisposable
     /// <summary>The queue of history entries, to which a job of an earlier supervisor may still add one.</summary>
     public NodeHistory History => field ??= new(Node.Self.Name, Node.Config.Name, Node.Store, Node.Time);
 
+    /// <summary>The leader's survey as this node last read it; null before that.</summary>
+    public BackupStatus? BackupStatus { get; set; }
+
     public NodeBackupState BackupState => Volatile.Read(ref _backupState);
 
     /// <summary>True while another process would have to repeat work from its beginning. pgBackRest resumes a backup.</summary>

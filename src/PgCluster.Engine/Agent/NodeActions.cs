@@ -105,9 +105,7 @@ internal sealed class NodeActions(
                 break;
             case NodeAction.InstallRestore:
                 node.Intend(i => i.Stop());
-                node.Jobs.Start(
-                    JobKinds.Restore, null, (_, token) => node.Backups.Restore.InstallAsync(situation.Restore!.Id, token),
-                    cancellationToken);
+                node.Jobs.Start(JobKinds.Restore, null, (_, token) => InstallRestoreAsync(situation, token), cancellationToken);
                 break;
             case NodeAction.FenceOutdated:
                 node.Rejoin.NoteRewrittenWal();
@@ -148,5 +146,15 @@ internal sealed class NodeActions(
                 await election.ReportIfBlockedAsync(state, cancellationToken);
                 break;
         }
+    }
+
+    private async Task InstallRestoreAsync(NodeSituation situation, CancellationToken cancellationToken)
+    {
+        if (situation.LastLeader?.Node != situation.Self)
+        {
+            await new WalCollector(node).CollectReplacedAsync(cancellationToken);
+        }
+
+        await node.Backups.Restore.InstallAsync(situation.Restore!.Id, cancellationToken);
     }
 }

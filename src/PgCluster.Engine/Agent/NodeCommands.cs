@@ -325,7 +325,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.EnterAsync(cancellationToken);
         var isIdle = _node.Jobs.Current is null && _node.Intent.StoppedFor is null;
         var status = await _node.Server.ProbeAsync(cancellationToken);
-        _node.ThrowIfUnmanaged(status);
+        _node.ThrowIfUnmanaged(_node.Restore?.Replaces(status) == true ? null : status);
         if (isIdle && status.PostmasterPid == 0)
         {
             _node.Intend(i => i.Stop());

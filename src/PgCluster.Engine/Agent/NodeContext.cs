@@ -131,6 +131,8 @@ internal sealed class NodeContext : AgentContext
 
     public NodeBackupState BackupState => Work.BackupState;
 
+    public bool OnlyReadsRepository => StanzaRule.IsOnlyRead(Config, Restore);
+
     /// <summary>The last restore of the cluster, as last read; null when there was none.</summary>
     public RestoreRecord? Restore { get; private set; }
 
@@ -271,7 +273,7 @@ internal sealed class NodeContext : AgentContext
         FilePolicy = FilePolicy,
         Job = Jobs.Current?.Info,
         Settings = Settings,
-        Backup = Config.Backup.IsEnabled ? BackupState : null,
+        Backup = Config.Backup.IsEnabled ? BackupState with { IsReadOnly = OnlyReadsRepository ? true : null } : null,
     };
 
     /// <summary>True if the cluster still has the members that this agent started with.</summary>

@@ -86,6 +86,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
     public NodeMemory Memory => _node.Memory with { Grant = _grant.Irrevocable };
 
+    public override BackupStatus? BackupStatus => _node.Work.BackupStatus;
+
     public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
 
     public NodeShutdown Shutdown => new(_node, _failover);

@@ -79,7 +79,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             Promised = node.Promises.IsPromised,
             Mode = node.Config.Failover.Mode,
             Suspended = state.IsSuspended,
-            IsKeptStopped = state.SuspendedNodes.GetValueOrDefault(node.Self.Name)?.KeepsStopped == true,
+            IsKeptStopped = state.SuspendedNodes.GetValueOrDefault(node.Self.Name)?.KeepsStopped == true || node.Work.Recovery.IsInPlace,
         };
     }
 

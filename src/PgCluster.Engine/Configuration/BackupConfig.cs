@@ -34,6 +34,14 @@ internal sealed record BackupConfig
 
     public int KeepFull { get; init; } = 2;
 
+    public int KeepDays { get; init; } = 7;
+
+    public bool ReadOnly { get; init; }
+
+    public ConfigList<string> Options { get; init; } = [];
+
+    public ConfigList<string> RecoverySettings { get; init; } = [];
+
     public int Processes { get; init; } = 2;
 
     public TimeSpan FullInterval { get; init; } = TimeSpan.FromDays(7);
@@ -48,6 +56,8 @@ internal sealed record BackupConfig
     public TimeSpan MaxAge { get; init; } = TimeSpan.FromDays(2);
 
     public bool IsEnabled => Repository.Length > 0 || ConfigFile.Length > 0;
+
+    public bool IsDirectory => Repository.StartsWith('/') && Option("repo1-type") is null or "posix" or "cifs";
 
     /// <summary>The bucket and the absolute path in it; null when the repository is not on S3.</summary>
     public (string Bucket, string Path)? S3 => Repository.StartsWith(S3Scheme, StringComparison.Ordinal)
@@ -99,8 +109,16 @@ internal sealed record BackupConfig
             "PEM file with the CA that signed the certificate of the S3 service. Empty for the CAs of the system." },
         { "keep_full", Integer("backups", 1, 9999), b => b.KeepFull, (b, v) => b with { KeepFull = v },
             "Number of full backups to keep. Older backups and their WAL are removed after each backup, except during a restore." },
+        { "keep_days", Integer("days", 0, 9999), b => b.KeepDays, (b, v) => b with { KeepDays = v },
+            "Number of past days that stay restorable, even if that needs more full backups than backup.keep_full." },
+        { "read_only", TrueOrFalse, b => b.ReadOnly, (b, v) => b with { ReadOnly = v },
+            "Only restore from the repository, which belongs to another cluster. This cluster archives nothing and takes no backups." },
+        { "options", BackupOptions.Kind, b => b.Options, (b, v) => b with { Options = v },
+            "Further options of pgBackRest, such as \"compress-level=6\". The value file:/PATH stands for the first line of that file." },
+        { "recovery_settings", BackupOptions.Kind, b => b.RecoverySettings, (b, v) => b with { RecoverySettings = v },
+            "PostgreSQL settings for the temporary server of a test or a restore, such as \"shared_buffers=8GB\"." },
         { "processes", Integer("processes", 1, 64), b => b.Processes, (b, v) => b with { Processes = v },
-            "Number of processes that copy files during a backup or a restore." },
+            "Number of processes that copy files during a backup or a restore, and that archive or fetch WAL." },
         { "full_interval", Interval, b => b.FullInterval, (b, v) => b with { FullInterval = v },
             "Interval between full backups. 0s schedules none." },
         { "incremental_interval", Interval, b => b.IncrementalInterval, (b, v) => b with { IncrementalInterval = v },
@@ -113,8 +131,16 @@ internal sealed record BackupConfig
             "Age of the newest backup at which Test-PgCluster fails. 0s sets no limit." },
     };
 
+    /// <summary>A value of backup.options; null when it is not set.</summary>
+    internal string? Option(string name) => BackupOptions.Split(Options).FirstOrDefault(option => option.Name == name).Value;
+
     internal IEnumerable<ConfigViolation> Check(ClusterManager manager)
     {
+        foreach (var objection in BackupOptions.Split(Options).Select(BackupOptions.Objection).OfType<string>())
+        {
+            yield return new(["backup.options"], $"in backup.options, {objection}");
+        }
+
         if (IsEnabled && !manager.Has(ManagerCapability.ServerControl))
         {
             yield return new(
@@ -123,7 +149,8 @@ internal sealed record BackupConfig
         }
 
         if (ConfigFile.Length > 0
-            && (Repository.Length > 0 ? "repository" : PassphraseFile.Length > 0 ? "passphrase_file" : null) is { } own)
+            && (Repository.Length > 0 ? "repository" : PassphraseFile.Length > 0 ? "passphrase_file" : Options.Count > 0 ? "options" : null)
+                is { } own)
         {
             yield return new(
                 ["backup.config_file", $"backup.{own}"],
@@ -132,7 +159,7 @@ internal sealed record BackupConfig
 
         foreach (var (name, value) in new[] { ("s3_endpoint", S3Endpoint), ("s3_key_id", S3KeyId), ("s3_secret_file", S3SecretFile) })
         {
-            if (S3 is not null && value.Length == 0)
+            if (S3 is not null && value.Length == 0 && (name == "s3_endpoint" || Option("repo1-s3-key-type") is null))
             {
                 yield return new(["backup.repository", $"backup.{name}"], $"backup.repository is on S3, so backup.{name} must be set");
             }

@@ -7,6 +7,17 @@ internal interface IBackupAgent
 {
     Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken);
 
+    /// <summary>The survey with the unarchived WAL of all nodes, and with <see cref="BackupSurvey.Checks"/>.</summary>
+    Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken);
+
+    Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken);
+
+    /// <inheritdoc cref="INodeWal.Read"/>
+    Task<ReadOnlyMemory<byte>> ReadWalAsync(string directory, string name, int offset, CancellationToken cancellationToken);
+
+    /// <param name="confirmed">The backup and its dependents. Nothing is removed if there are more by now.</param>
+    Task RemoveBackupAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken);
+
     /// <summary>Starts a recovery and returns immediately.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: the agent has another recovery.</exception>
     Task StartRecoveryAsync(RecoveryOrder order, CancellationToken cancellationToken);

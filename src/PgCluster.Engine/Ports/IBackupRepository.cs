@@ -11,7 +11,10 @@ internal interface IBackupRepository
     /// </summary>
     Task<string?> ConfigureServerAsync(CancellationToken cancellationToken);
 
-    Task<BackupCatalog> ReadAsync(CancellationToken cancellationToken);
+    Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken);
+
+    /// <summary>The location of a tablespace of this node that a backup does not have; null when there is none.</summary>
+    Task<string?> FindNewTablespaceAsync(string label, CancellationToken cancellationToken);
 
     /// <summary>The history of a timeline in the local pg_wal.</summary>
     TimelineHistory ReadLocalHistory(int timeline);
@@ -30,6 +33,9 @@ internal interface IBackupRepository
     /// </summary>
     Task ExpireAsync(int fullBackups, CancellationToken cancellationToken);
 
-    /// <summary>Commits a transaction, and waits until the archive has it. A recovery reaches a time only at a later commit.</summary>
+    /// <summary>Removes a backup, those that depend on it, and the WAL that no other backup needs.</summary>
+    Task RemoveAsync(BackupCatalog catalog, ClusterBackup backup, CancellationToken cancellationToken);
+
+    /// <summary>Flushes the asynchronous commits, completes the WAL segment, and waits briefly until the archive has it.</summary>
     Task ArchiveCurrentWalAsync(CancellationToken cancellationToken);
 }

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Ports;
@@ -6,19 +5,37 @@ namespace PgCluster.Engine.Ports;
 /// <summary>Restores backups next to the local data directory. There is at most one restored copy.</summary>
 internal interface IServerRestore
 {
-    /// <summary>Restores a backup, and returns when its temporary server has paused at the order's target.</summary>
-    Task<IRestoredCopy> RecoverAsync(
-        RecoveryOrder order, BackupChoice choice, Action<string> progress, CancellationToken cancellationToken);
+    /// <summary>The landmarks that begin in a segment, in order. The segment comes from the collected WAL or the archive.</summary>
+    Task<IReadOnlyList<WalLandmark>> ReadLandmarksAsync(WalSpan span, ulong segment, CancellationToken cancellationToken);
 
-    /// <summary>Finds the committed changes in the WAL that this node discarded last.</summary>
+    /// <summary>Surveys the node's own server.</summary>
+    Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken);
+
+    /// <summary>Creates the directories of the copy, and verifies their free space.</summary>
+    Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken);
+
+    /// <summary>Moves the relation files of the stopped server into the copy. That server cannot be started again.</summary>
+    Task TakeOwnFilesAsync(CancellationToken cancellationToken);
+
+    /// <summary>Restores a backup into the reserved copy, and returns when its server has begun a new timeline at the target.</summary>
+    Task<IRestoredCopy> RecoverAsync(RecoveryPlan plan, Action<string> progress, CancellationToken cancellationToken);
+
+    /// <summary>Finds the committed changes in the WAL that this node has discarded.</summary>
     /// <param name="backupBefore">Chooses a backup that ended before a WAL position.</param>
     Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
-        Func<Lsn, ClusterBackup> backupBefore, Action<string> progress, CancellationToken cancellationToken);
+        LossEvent loss, Func<Lsn, Task<ClusterBackup>> backupBefore, Action<string> progress, CancellationToken cancellationToken);
+
+    /// <summary>Takes a base backup of the side server at this port of another node.</summary>
+    Task CopySideServerAsync(
+        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken);
+
+    /// <summary>Lets the next base backup use the copy of this restore's side server, or the space of the replaced files.</summary>
+    Task PrepareReinitializationAsync(RestoreRecord restore, CancellationToken cancellationToken);
 
     /// <summary>Takes over the temporary server of the previous agent process; null if it is no longer running.</summary>
     IRestoredCopy? Adopt(SideServerRecord record);
 
-    /// <summary>Removes the copy and the temporary server that an earlier agent left behind.</summary>
+    /// <summary>Removes the copy, its temporary server and the collected WAL.</summary>
     Task RemoveCopyAsync(CancellationToken cancellationToken);
 
     /// <summary>
@@ -37,16 +54,15 @@ internal interface IServerRestore
 /// <summary>A restored copy and its temporary server. Disposing stops the server and removes the files.</summary>
 internal interface IRestoredCopy : IAsyncDisposable
 {
-    RestoredServer Server { get; }
+    RestoredServer Server { get; set; }
 
     SideServerRecord Describe();
 
-    /// <summary>Ends the recovery, and runs pg_amcheck on all databases.</summary>
+    /// <summary>Runs pg_amcheck on all databases.</summary>
     Task CheckAsync(CancellationToken cancellationToken);
 
-    /// <summary>Ends the recovery. A paused server still holds the lock of a DROP TABLE whose commit it has not replayed.</summary>
-    /// <param name="timeline">The lowest number that the new timeline may have.</param>
-    Task PromoteAsync(int timeline, CancellationToken cancellationToken);
+    /// <summary>Surveys the data, and then disables the subscriptions and sets the agents' passwords.</summary>
+    Task<DataSurvey> ExamineAsync(CancellationToken cancellationToken);
 
     /// <summary>Stops the promoted server, so that the copy can be installed.</summary>
     Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken);
@@ -56,4 +72,4 @@ internal interface IRestoredCopy : IAsyncDisposable
 }
 
 /// <summary>The ports of a node that has a backup repository.</summary>
-internal sealed record BackupPorts(IBackupRepository Repository, IServerRestore Restore);
+internal sealed record BackupPorts(IBackupRepository Repository, IServerRestore Restore, INodeWal Wal);

@@ -174,7 +174,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True in maintenance mode. A server that is down stays down, because the operator may have stopped it.</summary>
     public bool Suspended { get; init; }
 
-    /// <summary>True after Stop-PgClusterNode. The operator may be moving or replacing the data directory.</summary>
+    /// <summary>True after Stop-PgClusterNode, and during a restore in place. The data directory may be in use for other work.</summary>
     public bool IsKeptStopped { get; init; }
 
     /// <summary>True while this node has promised a leader that cannot reach etcd not to elect another one (failsafe).</summary>

@@ -47,6 +47,7 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(ClusterDaemon))]
 [JsonSerializable(typeof(State.DaemonOrder))]
 [JsonSerializable(typeof(BackupSurvey))]
+[JsonSerializable(typeof(IReadOnlyList<WalSource>), TypeInfoPropertyName = "WalSources")]
 [JsonSerializable(typeof(BackupStatus))]
 [JsonSerializable(typeof(BackupRequest))]
 [JsonSerializable(typeof(BackupTestResult))]

@@ -17,7 +17,7 @@ public class BackupLab : ClusterLab
     internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     private string? _playgrounds;
-    private string? _binaries;
+    private string? _binaries = DefaultBinaries;
     private int _nodes = 3;
     private S3Server? _s3;
 
@@ -33,6 +33,8 @@ public class BackupLab : ClusterLab
     internal string Passphrase { get; } = RandomNumberGenerator.GetHexString(24) + " #='";
 
     internal string PassphraseFile => Path.Combine(Home, "passphrase");
+
+    private static string? DefaultBinaries => Environment.GetEnvironmentVariable("PGCLUSTER_TEST_POSTGRES");
 
     private Dictionary<string, string>? Options { get; set; }
 
@@ -50,7 +52,7 @@ public class BackupLab : ClusterLab
     protected override Dictionary<string, string> Settings => new((Options ?? []).UnionBy(
         new Dictionary<string, string>
         {
-            ["synchronous.mode"] = _nodes > 1 ? "availability" : "performance",
+            ["synchronous.mode"] = Nodes > 1 ? "availability" : "performance",
             ["failover.lock_ttl"] = "27s",
             ["failover.health_check_timeout"] = "8s",
             ["backup.passphrase_file"] = PassphraseFile,
@@ -62,10 +64,12 @@ public class BackupLab : ClusterLab
 
     /// <summary>Creates a cluster for one test.</summary>
     /// <param name="binaries">The programs of another version of PostgreSQL; null for the installed one.</param>
-    internal static async Task<BackupLab> StartAsync(Dictionary<string, string> options, int nodes = 3, string? binaries = null)
+    /// <param name="root">The directory for the playground; null for the usual one.</param>
+    internal static async Task<BackupLab> StartAsync(
+        Dictionary<string, string> options, int nodes = 3, string? binaries = null, string? root = null)
     {
-        var lab = new BackupLab { Options = options, _nodes = nodes, _binaries = binaries };
-        lab._playgrounds = binaries is null ? null : lab.NewDirectory("old");
+        var lab = new BackupLab { Options = options, _nodes = nodes, _binaries = binaries ?? DefaultBinaries };
+        lab._playgrounds = root;
         await lab.InitializeAsync();
         return lab;
     }
@@ -78,6 +82,7 @@ public class BackupLab : ClusterLab
             Options = _s3.Options;
         }
 
+        _playgrounds ??= _binaries is null ? null : NewDirectory("old");
         await base.InitializeAsync();
     }
 
@@ -103,7 +108,7 @@ public class BackupLab : ClusterLab
         await base.DisposeAsync();
 
         // All playgrounds in one directory have the same system identifier.
-        (_playgrounds, _binaries) = (NewDirectory("new"), null);
+        (_playgrounds, _binaries) = (NewDirectory("new"), DefaultBinaries);
         await InitializeAsync();
     }
 
@@ -165,6 +170,46 @@ public class BackupLab : ClusterLab
         return restore;
     }
 
+    internal async Task<PlannedRestore> RestoreAsync(RestoreRequest request)
+    {
+        var restore = await Cluster.PrepareAsync(request, null, Token);
+        await SucceedAsync(restore);
+        return restore;
+    }
+
+    /// <summary>Runs a query on a new side server, and removes that server.</summary>
+    internal async Task<string> AskAtAsync(RestoreRequest target, string sql, string database = "app")
+    {
+        try
+        {
+            return await AskAsync((await RestoreAsync(target with { SideServer = true })).Server!.Port, sql, database);
+        }
+        finally
+        {
+            await Cluster.Backups.RemoveSideServersAsync(Token);
+        }
+    }
+
+    internal async Task CompleteAsync()
+    {
+        await WaitUntilLedAndSoundAsync();
+        await UntilNoRequestAsync();
+        await Cluster.Backups.CompleteRestoreAsync(Token);
+    }
+
+    internal async Task ApplySettingsAsync(Dictionary<string, string?> values) =>
+        await SucceedAsync(await Cluster.PrepareAsync(new SettingsRequest { Values = values, Actor = "it@here" }, Token));
+
+    /// <summary>Prefixes the primary's archive_command, until it is called with null.</summary>
+    internal async Task DisturbArchiverAsync(string? prefix)
+    {
+        var own = $"pgbackrest --config={DataOf(await PrimaryAsync())}.pgbackrest/pgbackrest.conf --stanza={Config.Name} archive-push %p";
+        await WriteAsync($"ALTER SYSTEM SET archive_command = '{(prefix is null ? own : $"{prefix} {own} --no-archive-async")}'");
+        await WriteAsync("SELECT pg_reload_conf()");
+    }
+
+    internal static RestoreRequest To(string? target) => new() { To = target, Actor = "it@here" };
+
     internal static async Task SucceedAsync(IOperation operation)
     {
         var report = await operation.RunAsync(null, Token);
@@ -191,7 +236,8 @@ public class BackupLab : ClusterLab
         return await WriteAsync("SELECT clock_timestamp()::text");
     }
 
-    internal async Task<string> WriteAsync(string sql) => await AskAsync(PortOf(await PrimaryAsync()), sql);
+    internal async Task<string> WriteAsync(string sql, string database = "app") =>
+        await AskAsync(PortOf(await PrimaryAsync()), sql, database);
 
     /// <summary>Completes a WAL segment, and returns its name when it is archived.</summary>
     internal async Task<string> ArchiveSegmentAsync()
@@ -225,17 +271,29 @@ public class BackupLab : ClusterLab
         Poll.UntilAsync(
             "the requested backup is taken", async () => await Store.GetAsync(StoreKeys.BackupRequest, Token) is null, Patience);
 
-    internal async Task<string> AskAsync(int port, string sql)
+    internal async Task<string> AskAsync(int port, string sql, string database = "app")
     {
-        await using var connection = new NpgsqlConnection(string.Create(
-            CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={port};Passfile={Info.PasswordFile};Username=postgres;Database=app;Pooling=false;Command Timeout=120"));
-        await connection.OpenAsync(Token);
+        await using var connection = await OpenAsync(port, database);
         await using var command = new NpgsqlCommand(sql, connection);
         return Convert.ToString(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture) ?? "";
+    }
+
+    internal async Task<NpgsqlConnection> OpenAsync(int port, string database = "app")
+    {
+        var connection = new NpgsqlConnection(string.Create(
+            CultureInfo.InvariantCulture,
+            $"Host=127.0.0.1;Port={port};Passfile={Info.PasswordFile};Username=postgres;Database={database};Pooling=false;"
+                + $"Command Timeout=120"));
+        await connection.OpenAsync(Token);
+        return connection;
     }
 
     private protected override PlaygroundManager MakeManager() => new(
         _playgrounds, TimeProvider.System, options => new AgentLauncher(options.AgentExecutable),
         () => _binaries is null ? PlaygroundPrograms.Find() : PlaygroundPrograms.Find() with { PostgresBin = _binaries });
+}
+
+public sealed class SingleBackupLab : BackupLab
+{
+    protected override int Nodes => 1;
 }

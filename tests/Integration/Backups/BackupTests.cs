@@ -46,6 +46,18 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
         {
             Assert.Matches($"{segment} is missing from the archive, so no time after .* UTC", await lab.FailedAsync("BackupWal"));
             Assert.Equal(segment, (await lab.Cluster.Backups.ListAsync(Token)).Ranges[^1].MissingSegment);
+            await Assert.ThrowsAsync<PgClusterException>(() => lab.TestAsync());
+
+            // The nodes still have the segment.
+            Assert.Equal("1", await lab.AskAtAsync(BackupLab.To(inGap), "SELECT 1"));
+            await lab.Cluster.Backups.CompleteRestoreAsync(Token);
+            foreach (var node in lab.Names)
+            {
+                await lab.WriteAsync("CHECKPOINT");
+                await lab.AskAsync(lab.PortOf(node), "CHECKPOINT");
+                File.Delete(Path.Combine(lab.DataOf(node), "pg_wal", segment));
+            }
+
             await Assert.ThrowsAsync<PgClusterException>(() => lab.PlanAsync(inGap));
             await Assert.ThrowsAsync<PgClusterException>(() => lab.PlanAsync("latest"));
         });

@@ -10,7 +10,7 @@ public sealed class ExpiryTests
     [Fact]
     public async Task A_restore_to_the_wrong_time_can_be_repeated_and_its_backups_displace_no_earlier_one()
     {
-        await using var lab = await BackupLab.StartAsync([], nodes: 1);
+        await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_days"] = "0" }, nodes: 1);
         await lab.WriteAsync("CREATE TABLE orders AS SELECT generate_series(1, 100) AS id");
         var first = await lab.BackUpAsync();
         var early = await lab.NowAsync();
@@ -43,7 +43,7 @@ public sealed class ExpiryTests
     [Fact]
     public async Task Expiry_waits_for_a_test_restore_a_silent_agent_and_a_restore_that_a_former_leader_began()
     {
-        await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_full"] = "1" }, nodes: 2);
+        await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_full"] = "1", ["backup.keep_days"] = "0" }, nodes: 2);
         var first = await lab.BackUpAsync();
         var test = await lab.Cluster.Backups.TestAsync(null, null, async server =>
         {
@@ -80,10 +80,12 @@ public sealed class ExpiryTests
     {
         await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_full"] = "5" }, nodes: 1);
         await lab.BackUpAsync();
-        var file = Path.Combine(lab.Home, "own.conf");
+        var file = Path.Combine(lab.Home, "pgbackrest.conf");
         var text = (await File.ReadAllTextAsync(lab.DataOf("pg01") + ".pgbackrest/pgbackrest.conf", Token))
             .Replace("retention-full=5", "retention-full=1", StringComparison.Ordinal) + $"pg1-socket-path={lab.Info.Path}/s";
-        BackupLab.WriteSecret(file, text);
+        var stanza = text.IndexOf($"[{lab.Config.Name}]", StringComparison.Ordinal);
+        BackupLab.WriteSecret(Path.Combine(lab.NewDirectory("conf.d"), "stanza.conf"), text[stanza..]);
+        BackupLab.WriteSecret(file, text = text[..stanza]);
         await File.WriteAllLinesAsync(
             lab.Info.ConfigFile,
             (await File.ReadAllLinesAsync(lab.Info.ConfigFile, Token))

@@ -100,6 +100,15 @@ internal sealed class LostWriteLab(string? binaries = null) : IAsyncDisposable
         }
     }
 
+    /// <summary>Recovers the backup itself, with a short limit for progress.</summary>
+    internal async Task RecoverAsync(string restoreCommand)
+    {
+        using var server = new ServerInstance(_lab.Options("pg01"), TimeProvider.System, NullLogger.Instance);
+        await using var recovery = new RecoveryServer(server, Backup, restoreCommand);
+        recovery.Temporary.StallLimit = TimeSpan.FromSeconds(2);
+        await recovery.PromoteAtAsync(new(1, Lsn.Parse("FF/0")), _ => { }, Token);
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (var session in _sessions)

@@ -54,7 +54,8 @@ public sealed class StanzaTests
     }
 
     private static async Task<BackupLab> StartPreviousVersionAsync() => await BackupLab.StartAsync(
-        new() { ["backup.stanza"] = "shop", ["backup.keep_full"] = "1" }, nodes: 1, await PostgresVersion.GetAsync(Previous));
+        new() { ["backup.stanza"] = "shop", ["backup.keep_full"] = "1", ["backup.keep_days"] = "0" }, nodes: 1,
+        await PostgresVersion.GetAsync(Previous));
 
     private static async Task UpgradeAsync(BackupLab lab, string bin)
     {

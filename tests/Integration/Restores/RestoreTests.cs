@@ -23,10 +23,14 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         Assert.Equal("True", await lab.WriteAsync("SELECT to_regclass('orders') IS NULL"));
         Assert.Equal(Reason.LockHeld, (await lab.PlanAsync("latest")).Plan.Refusal?.Reason);
 
-        var restore = await lab.RestoreAsync(before);
+        var restore = await lab.PlanAsync(before);
+        var report = await restore.RunAsync(null, Token);
+        Assert.Null(report.Error);
         Assert.Equal(side.Server, restore.Server);
+        Assert.Matches("^pg0. is ready; pg0. is ready$", report.Steps.Single(step => step.Name == "prepare").Detail);
         await lab.WaitUntilSoundAsync();
         await lab.UntilAllAsync("SELECT count(*) FROM orders", "2000");
+        Assert.Contains(await lab.ReadPublicTextsAsync(), log => log.Contains("Using the copy of the side", StringComparison.Ordinal));
         await lab.WriteThroughAsync("app");
         await lab.UntilNoRequestAsync();
         Assert.Equal("", await lab.FailedAsync(""));

@@ -89,6 +89,31 @@ public sealed class Release020Tests(Release020 released) : IClassFixture<Release
         }
     }
 
+    [Fact]
+    public async Task A_restore_of_the_old_version_is_undone_and_completed_after_the_upgrade()
+    {
+        await using var lab = new LabWithBackups(released.Program);
+        await lab.InitializeAsync();
+        var (current, _) = await AgentProgram.PrepareAsync(
+            TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "current"), TimeProvider.System, ClusterLab.Token);
+        await lab.WriteAsync("CREATE TABLE state AS SELECT 'before' AS name");
+        await lab.BackUpAsync();
+        var target = await lab.NowAsync();
+        await lab.WriteAsync("UPDATE state SET name = 'after'");
+        await lab.RestoreAsync(target);
+        await lab.UntilNoRequestAsync();
+        foreach (var node in lab.Names)
+        {
+            await OperationSteps.ReloadAsync(lab, "agent-" + node, program: current);
+        }
+
+        await lab.WaitUntilLedAndSoundAsync();
+        await lab.RestoreAsync(BackupLab.To("latest") with { Timeline = 1 });
+
+        await lab.UntilAllAsync("SELECT name FROM state", "after");
+        Assert.Equal(2, (await lab.Cluster.Backups.CompleteRestoreAsync(ClusterLab.Token)).Removed.Count);
+    }
+
     private sealed class LabWithBackups(string program) : BackupLab
     {
         protected override int Nodes => 2;

@@ -50,8 +50,9 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     }
 
     /// <inheritdoc cref="RunPlannedAsync"/>
-    public Task<OperationOutcome?> RestoreAsync(Lsn target) =>
-        RunPlannedAsync(scope => new RestoreOperation(scope, new() { To = $"{target}", Actor = "dba" }, TimeZoneInfo.Utc), null);
+    public Task<OperationOutcome?> RestoreAsync(Lsn target, string? node = null) =>
+        RunPlannedAsync(
+            scope => new RestoreOperation(scope, new() { To = $"{target}", Node = node, Actor = "dba" }, TimeZoneInfo.Utc), null);
 
     /// <inheritdoc cref="RunPlannedAsync"/>
     public Task<OperationOutcome?> ReinitializeAsync(string node) =>

@@ -98,6 +98,9 @@ internal static class FaultSequences
     public static Task ForceAwayFromLostAsync(Scene scene) => HostFaults.WhileOffAsync(scene.Cluster.Primary!, async () =>
     {
         await scene.WaitAsync(HostFaults.LeaseAndElection, Seconds(40));
+
+        // The leader may have had a longer lease than the default.
+        await scene.World.UntilAsync(() => scene.Cluster.Records.Leader is null, scene.Victim.Configs.Max(config => config.Leader.Ttl));
         await ForceAsync(scene);
     });
 

@@ -56,7 +56,9 @@ internal static class Maintenance
     private static async Task RestoreAsync(Scene scene)
     {
         var latest = scene.Cluster.Ledger.Latest!;
-        scene.ExpectSuccess("a restore", await scene.Cluster.Operator.RestoreAsync(latest.Previous!.Start));
+        var node = scene.Dice.Chance(0.5) ? scene.Cluster.Config.Nodes.Last(n => !n.NoFailover).Name : null;
+        scene.Cluster.Repository.Archive(latest);
+        scene.ExpectSuccess("a restore", await scene.Cluster.Operator.RestoreAsync(latest.Previous!.Start, node));
         if (scene.IsAlone && scene.Cluster.Nodes.Any(n => n.Server.Files.Wal.Contains(latest)))
         {
             scene.World.Fail("a restore has succeeded, but a node still has a commit after its target");

@@ -48,6 +48,10 @@ internal static class SafetyScenarios
         Drill("setting-changed", Shipped),
         Drill("operation-scheduled", Shipped),
         Drill("backup-restored", Shipped.WithBackups()),
+        new(ProtectedPair.WithBackups(), Catalogue.Named("backup-restored") with { Name = "backup-restored-in-mode-protection" }),
+        new(
+            ClusterSetup.Of(3, Shipped.Config.Synchronous, failover: new() { Mode = FailoverMode.Manual }).WithBackups(),
+            new("unguarded-leader-isolated-during-a-restore", IsolateDuringRestoreAsync)),
         new(Shipped, new("client-killed-during-a-change-of-settings", KillRolloutAsync)),
         new(Shipped, new("client-killed-while-the-poolers-are-paused", KillDuringPauseAsync)),
         new(Shipped, new("command-after-the-lock-has-expired", CommandWithoutLockAsync)),
@@ -160,5 +164,14 @@ internal static class SafetyScenarios
         }
 
         await stall;
+    }
+
+    private static async Task IsolateDuringRestoreAsync(Scene scene)
+    {
+        scene.Cluster.Repository.Archive(scene.Victim.Server.Files.Wal);
+        var restore = scene.Cluster.Operator.RestoreAsync(scene.Cluster.Ledger.Latest!.Start, "pg2");
+        await scene.UntilAsync(() => scene.Cluster["pg2"].Server.Disk.RestoredCopy is not null);
+        await scene.WhileAsync("isolated", async () => await scene.WaitAsync(Seconds(40), Seconds(50)));
+        await restore;
     }
 }

@@ -68,7 +68,9 @@ internal sealed class Liveness(SimulatedCluster cluster)
     /// <summary>The DBA forces a failover after a loss of state that the cluster reports, or if automatic failover is off.</summary>
     private async Task FailOverAsync()
     {
-        var isManual = cluster.Nodes.Any(n => n.Config.Failover.Mode == FailoverMode.Manual);
+        // The recorded policy stays in force until there is a leader, even if the files have been changed back.
+        var isManual = cluster.Nodes.Any(n => n.Config.Failover.Mode == FailoverMode.Manual
+            || n.Agent?.Supervisor.Config.Failover.Mode == FailoverMode.Manual);
         var isNeeded = cluster.HasLostState
             ? isManual || cluster.Records.Alerts.Count > 0
             : isManual && cluster[cluster.LastLeader!.Node].Server.Files.Signal == Signal.Standby;

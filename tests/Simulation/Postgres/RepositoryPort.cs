@@ -3,11 +3,11 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 
-internal sealed class RepositoryPort(ServerAccess access, Repository repository) : IBackupRepository
+internal sealed class RepositoryPort(ServerAccess access, Repository repository) : IBackupRepository, INodeWal
 {
     public Task<string?> ConfigureServerAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
 
-    public async Task<BackupCatalog> ReadAsync(CancellationToken cancellationToken)
+    public async Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken)
     {
         await access.Moment();
         return repository.Catalog;
@@ -25,4 +25,18 @@ internal sealed class RepositoryPort(ServerAccess access, Repository repository)
 
     public async Task ArchiveCurrentWalAsync(CancellationToken cancellationToken) =>
         repository.Archive((await access.ConnectAsync(cancellationToken)).Server.Files.Wal);
+
+    public Task<string?> FindNewTablespaceAsync(string label, CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+
+    public Task RemoveAsync(BackupCatalog catalog, ClusterBackup backup, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
+
+    // Simulated WAL has no files.
+    public IReadOnlyList<WalSource> List() => [];
+
+    public ReadOnlyMemory<byte> Read(string directory, string name, int offset) => throw new NotSupportedException();
+
+    public void Collect(string name, byte[] content) => throw new NotSupportedException();
+
+    public Task ArchiveAsync(string directory, string name, CancellationToken cancellationToken) => throw new NotSupportedException();
 }

@@ -1,21 +1,36 @@
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 
 internal sealed class RestorePort(ServerAccess access, Repository repository) : IServerRestore
 {
+    private static readonly DataSurvey NoObjects = new([], [], [], [], [], []);
+
     private Disk Disk => access.Server.Disk;
 
-    public async Task<IRestoredCopy> RecoverAsync(
-        RecoveryOrder order, BackupChoice choice, Action<string> progress, CancellationToken cancellationToken)
+    public Task<IReadOnlyList<WalLandmark>> ReadLandmarksAsync(WalSpan span, ulong segment, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
+
+    public Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken) => Task.FromResult(NoObjects);
+
+    public Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task TakeOwnFilesAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task CopySideServerAsync(
+        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken) =>
+        throw access.Unavailable("has no space for a copy");
+
+    public Task PrepareReinitializationAsync(RestoreRecord restore, CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public async Task<IRestoredCopy> RecoverAsync(RecoveryPlan plan, Action<string> progress, CancellationToken cancellationToken)
     {
         await access.BeginAsync("recover a backup", cancellationToken);
-        Disk.RestoredCopy = null;
         await Task.Delay(access.Server.Takes(200, 3000), access.Caller.Clock, cancellationToken);
-        var archived = repository.WalOf(choice.Range.Timeline);
-        return new Copy(access, repository, choice.Backup.Label, archived.UpTo(order.Lsn ?? archived.End));
+        await Disk.WriteAsync(access.Caller);
+        var wal = repository.WalOf(plan.Target.Timeline).UpTo(plan.Target.Lsn);
+        return new Copy(access, repository, plan.Backup.Label, wal.Fork(plan.NewTimeline));
     }
 
     public async Task RemoveCopyAsync(CancellationToken cancellationToken)
@@ -35,7 +50,7 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
     }
 
     public Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
-        Func<Lsn, ClusterBackup> backupBefore, Action<string> progress, CancellationToken cancellationToken) =>
+        LossEvent loss, Func<Lsn, Task<ClusterBackup>> backupBefore, Action<string> progress, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 
     /// <summary>A simulated side server exists only in its agent.</summary>
@@ -47,18 +62,15 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
 
     private sealed class Copy(ServerAccess access, Repository repository, string label, WalRecord wal) : IRestoredCopy
     {
-        private WalRecord _wal = wal;
+        private readonly WalRecord _wal = wal;
         private bool _isKept;
 
-        public RestoredServer Server => new(access.Server.Name, access.Server.Name, 5433, label, $"{_wal.End}");
+        public RestoredServer Server { get; set; } =
+            new(access.Server.Name, access.Server.Name, 5433, label, $"{wal.End}") { Timeline = wal.Timeline };
 
         public Task CheckAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
-        public async Task PromoteAsync(int timeline, CancellationToken cancellationToken)
-        {
-            await access.Server.Disk.WriteAsync(access.Caller);
-            _wal = _wal.Fork(timeline);
-        }
+        public Task<DataSurvey> ExamineAsync(CancellationToken cancellationToken) => Task.FromResult(NoObjects);
 
         public async Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken)
         {

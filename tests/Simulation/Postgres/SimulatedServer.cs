@@ -50,7 +50,7 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
     }
 
     public BackupPorts BackupsIn(Repository repository) =>
-        new(new RepositoryPort(_access, repository), new RestorePort(_access, repository));
+        new(new RepositoryPort(_access, repository), new RestorePort(_access, repository), new RepositoryPort(_access, repository));
 
     public bool WalReaches(int timeline, Lsn lsn) => Server.Disk.Files?.Wal.End >= lsn;
 

@@ -7,11 +7,12 @@ public sealed partial class SettingsWriterTests
 {
     private const string Folder = "src/PgCluster.Adapters/Postgres/";
 
-    /// <summary>NodeFiles saves and restores the file as a whole, around a rewind or a base backup. FaultySetting only reads it.</summary>
+    /// <summary>NodeFiles saves and restores the file as a whole. FaultySetting and RecoverySettings only read it.</summary>
     [Fact]
     public void Only_ServerSettings_writes_server_settings() => Assert.Equal(
         [
-            Folder + "Configuration/ConfigurationQuery.cs", Folder + "Configuration/ScratchServer.cs", Folder + "FaultySetting.cs",
+            "src/PgCluster.Adapters/Backups/RecoverySettings.cs",
+            Folder + "Configuration/ConfigurationQuery.cs", Folder + "Configuration/TrialServer.cs", Folder + "FaultySetting.cs",
             Folder + "NodeFiles.cs", Folder + "ServerSettings.cs",
         ],
         SourceTree.Files("src", "*.cs").Where(file => File.ReadLines(SourceTree.PathOf(file)).Any(Access().IsMatch)));

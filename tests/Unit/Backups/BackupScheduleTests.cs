@@ -61,6 +61,17 @@ public sealed class BackupScheduleTests
         Assert.All(statuses, status => Assert.Equal("BackupRepository", Failed(new(status, null, null), now)));
     }
 
+    [Theory]
+    [InlineData(14, false)]
+    [InlineData(169, true)]
+    public void The_weekly_test_waits_for_the_weekly_backup(ulong backupHour, bool isDue)
+    {
+        var (now, test) = (Epoch.AddHours(170), new BackupTestResult { Label = "b14", Node = "pg02", StartedAt = Epoch.AddHours(15) });
+        var status = BackupHealth.Surveyed(null, Survey([Backup(backupHour)], [Wal(1, 170)]), "7", now);
+
+        Assert.Equal(isDue, BackupSchedule.IsTestDue(_config, new(status, null, test), now));
+    }
+
     private static string Failed(BackupRecords records, DateTimeOffset now) => string.Join(
         ' ', BackupHealth.Check(_config, records, now).Where(check => check.Status == CheckStatus.Failed).Select(check => check.Name));
 }

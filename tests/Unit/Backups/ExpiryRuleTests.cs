@@ -65,11 +65,12 @@ public sealed class ExpiryRuleTests
             Type = kind == 'i' ? BackupType.Incremental : BackupType.Full, RequestId = kind == 'r' ? Restore.Id : null,
         })];
         var catalog = Catalog(backups, []) with { ExtraBackups = [.. backups.Where((_, i) => kinds[i] == 'x').Select(b => b.Label)] };
-        var config = new BackupConfig { ConfigFile = configFile };
+        var config = new BackupConfig { ConfigFile = configFile, KeepDays = 0 };
 
-        Assert.Equal(kept, ExpiryRule.FullBackupsToKeep(config, catalog, Cluster, Restore));
-        Assert.Null(ExpiryRule.FullBackupsToKeep(config, catalog, Cluster with { SystemIdentifier = "8", Replaces = "7" }, Restore));
-        Assert.Null(ExpiryRule.FullBackupsToKeep(config, catalog, null, Restore));
+        Assert.Equal(kept, ExpiryRule.FullBackupsToKeep(config, catalog, Cluster, Restore, Epoch));
+        Assert.Null(
+            ExpiryRule.FullBackupsToKeep(config, catalog, Cluster with { SystemIdentifier = "8", Replaces = "7" }, Restore, Epoch));
+        Assert.Null(ExpiryRule.FullBackupsToKeep(config, catalog, null, Restore, Epoch));
     }
 
     [Theory]
@@ -82,4 +83,13 @@ public sealed class ExpiryRuleTests
         bool isHeld, string request, string? replaces, bool isFirst, bool isExtra) => Assert.Equal(isExtra, ExpiryRule.IsExtra(
             new(null, new(request, BackupType.Full), null) { Hold = isHeld ? new("pg01", Epoch) : null }, Restore,
             Cluster with { Replaces = replaces }, Survey(isFirst ? [] : [Backup(1)], [Wal(1, 2)])));
+
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(1, 2)]
+    [InlineData(2, 3)]
+    [InlineData(7, 4)]
+    public void The_newest_backup_before_the_window_is_kept(int days, int kept) => Assert.Equal(kept, ExpiryRule.FullBackupsToKeep(
+        new() { KeepFull = 1, KeepDays = days }, Catalog([Backup(1), Backup(25), Backup(49), Backup(73)], [Wal(1, 80)]), Cluster, null,
+        Epoch.AddHours(80)));
 }

@@ -16,7 +16,7 @@ public sealed class RestorableRangesTests
         Assert.Equal(["1 b2 until 4", "1 b8 until 9"], survey.Ranges.Select(Describe));
         Assert.Equal(
             "WAL segment 000000010000000000000005 is missing from the archive, so no time between 2026-03-01 04:00:00 UTC and "
-                + "2026-03-01 08:00:00 UTC can be restored",
+                + "2026-03-01 08:00:01 UTC can be restored",
             Assert.Single(survey.Gaps));
     }
 
@@ -97,4 +97,15 @@ public sealed class RestorableRangesTests
 
     private static string Describe(RestorableRange range) =>
         $"{range.Timeline} {string.Join(' ', range.Backups)} until {(range.To - Epoch).Hours}{(range.IsCurrent ? "" : " abandoned")}";
+
+    [Fact]
+    public void A_restore_to_before_a_failover_abandons_the_backups_after_its_target()
+    {
+        var restored = TimelineHistory.Parse(3, $"1\t{In(9)}\tno recovery target specified\n\n2\t{In(4)}\tbefore a time\n");
+
+        var survey = Survey([Backup(2), Backup(6)], [Wal(1, 8), Wal(9, 10, 2), Wal(4, 12, 3)], Fork(2, 9), restored);
+
+        Assert.Equal(["b2"], survey.Ranges.Single(range => range.IsCurrent).Backups);
+        Assert.Empty(survey.Gaps);
+    }
 }

@@ -15,6 +15,14 @@ public sealed class RestoreTargetTextTests
     [InlineData("2026-07-01 14:03:22.123456+05:30", "2026-07-01 08:33:22.123456", false)]
     [InlineData("2026-07-01 14:03:22 -08", "2026-07-01 22:03:22", false)]
     [InlineData("2026-10-25 02:30 utc", "2026-10-25 02:30:00", false)]
+    [InlineData("2026-03-01 14:03:22.123 CET", "2026-03-01 13:03:22.123", false)]
+    [InlineData("2026-07-01 14:03:22 EDT", "2026-07-01 18:03:22", false)]
+    [InlineData("2026-10-25 02:30 CEST", "2026-10-25 00:30:00", false)]
+    [InlineData("2026-07-01 14:03 America/New_York", "2026-07-01 18:03:00", false)]
+    [InlineData("2:03 PM", "2026-11-02 13:03:00", true)]
+    [InlineData("10/28/2026 14:03:22", "2026-10-28 13:03:22", true)]
+    [InlineData("01.03.2026 14:03:22", "2026-03-01 13:03:22", true)]
+    [InlineData("Sunday, March 1, 2026 2:03:22\u202FPM", "2026-03-01 13:03:22", true)]
     public void A_time_is_read_as_typed_and_an_assumed_zone_is_shown(string text, string utc, bool isAssumed)
     {
         var (order, shown) = Read(text);
@@ -32,11 +40,13 @@ public sealed class RestoreTargetTextTests
 
     [Theory]
     [InlineData(null, "specify either")]
-    [InlineData("03/01/2026 14:03", "invalid target")]
+    [InlineData("03/01/2026 14:03", "order of day and month")]
+    [InlineData("15:03", "add the date")]
+    [InlineData("2026-03-01 14:03 XYZ", "invalid target")]
     [InlineData("2026-03-01", "invalid target")]
     [InlineData("2026-02-30 14:03", "invalid target")]
     [InlineData("24:30", "invalid target")]
-    [InlineData("2026-03-01 14:03 CST", "invalid target")]
+    [InlineData("2026-03-01 14:03 CST", "several time zones")]
     [InlineData("2026-10-25 02:30", "ambiguous")]
     [InlineData("2026-03-29 02:30", "does not exist")]
     [InlineData("2026-11-03 00:00", "in the future")]

@@ -160,6 +160,10 @@ public sealed class EveryOptionIsReadTests
         ["backup.s3_key_id"] = ("\"key\"", ""),
         ["backup.s3_secret_file"] = ("\"/secret\"", ""),
         ["backup.s3_ca_file"] = ("\"/ca.pem\"", ""),
+        ["backup.keep_days"] = ("30", ""),
+        ["backup.read_only"] = ("true", ""),
+        ["backup.options"] = ("[\"compress-level=6\", \"delta=y\"]", ""),
+        ["backup.recovery_settings"] = ("[\"shared_buffers=8GB\"]", ""),
         ["backup.keep_full"] = ("4", ""),
         ["backup.processes"] = ("8", ""),
         ["backup.full_interval"] = ("\"14d\"", ""),
@@ -231,6 +235,7 @@ public sealed class EveryOptionIsReadTests
         // The variable says what the file without the sample says, so that only the flag can make the difference.
         var lower = Leaves(standard)[PropertyPath(path)];
         var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients"
+            or "backup.options" or "backup.recovery_settings"
             or "rejoin.external_slots" or "postgres.allow_from" or "agent.callback" or "patroni.urls"
             || lower is "" or null
             ? []

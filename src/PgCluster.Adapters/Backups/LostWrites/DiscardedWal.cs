@@ -15,13 +15,8 @@ internal sealed record DiscardedWal(
     string Directory, TimelineHistory History, int ForkTimeline, Lsn Fork, WalRecord First, WalRecord Last, ulong SegmentBytes)
 {
     /// <summary>The file of a segment. The segment in which a timeline begins is named after that timeline.</summary>
-    internal string SegmentName(ulong number) =>
-        WalSegment.Name(History.TimelineBefore(new Lsn((number + 1) * SegmentBytes)), number, SegmentBytes);
+    internal string SegmentName(ulong number) => History.SegmentName(number, SegmentBytes);
 
     /// <summary>A restore_command that prefers the kept files. The archive may have another timeline with the same number.</summary>
-    internal string RestoreCommand(string archiveCommand)
-    {
-        var quoted = Directory.Replace("'", @"'\''", StringComparison.Ordinal).Replace("%", "%%", StringComparison.Ordinal);
-        return $"test -f '{quoted}/%f' && exec cp '{quoted}/%f' \"%p\"; {archiveCommand}";
-    }
+    internal string RestoreCommand(string archiveCommand) => PgBackRest.Preferring(Directory, archiveCommand);
 }

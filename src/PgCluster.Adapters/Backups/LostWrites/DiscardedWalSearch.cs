@@ -4,19 +4,24 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 
-/// <summary>Finds the newest kept WAL that diverges from the node's current timeline history, and verifies that it is complete.</summary>
+/// <summary>Finds the kept WAL that a failover or a restore has discarded, and verifies that it is complete.</summary>
 internal sealed class DiscardedWalSearch(ServerInstance server, ControlData control)
 {
     private readonly ulong _segmentBytes = (ulong)control.SegmentBytes;
 
     /// <exception cref="PgClusterException">The node has no such WAL, or the WAL is incomplete.</exception>
-    internal DiscardedWal Find(CancellationToken cancellationToken)
+    internal DiscardedWal Find(LossEvent loss, string? fetched, CancellationToken cancellationToken)
     {
         var timeline = LocalWal.NewestTimeline(
             server.Options.DataDirectory, Math.Max(control.Control.Timeline, control.MinRecoveryTimeline));
         var current = LocalWal.ReadHistory(server.InData("pg_wal"), timeline);
-        return new KeptDirectories(server.Options).NewestFirst()
-            .Select(directory => Read(directory, current, cancellationToken)).FirstOrDefault(wal => wal is not null)
+        current = loss.Timeline is not { } begun ? current : current.UpTo(begun) ?? throw new PgClusterException(
+            Reason.RestoreFailed, $"{server.Options.NodeName} does not have the timeline that began with this history entry")
+        {
+            Remedy = "wait until the node has rejoined; if a later restore has abandoned that timeline, its lost writes cannot be listed",
+        };
+        return (fetched is null ? new KeptDirectories(server.Options).NewestFirst() : [new(fetched, IsLimited: false)])
+            .Select(directory => Read(directory, current, loss, cancellationToken)).FirstOrDefault(wal => wal is not null)
             ?? throw new PgClusterException(Reason.RestoreFailed, $"{server.Options.NodeName} has no discarded WAL after a fork")
             {
                 Target = server.Options.NodeName,
@@ -26,24 +31,25 @@ internal sealed class DiscardedWalSearch(ServerInstance server, ControlData cont
     }
 
     /// <summary>Null for WAL that does not diverge, such as the copy of a segment that the archive refused.</summary>
-    private DiscardedWal? Read(KeptDirectory kept, TimelineHistory current, CancellationToken cancellationToken)
+    private DiscardedWal? Read(KeptDirectory kept, TimelineHistory current, LossEvent loss, CancellationToken cancellationToken)
     {
-        RequireAllFiles(kept);
         var segments = Directory.GetFiles(kept.Path).Where(IsOfThisCluster)
             .Select(file => WalSegment.Parse(Path.GetFileName(file), _segmentBytes)!.Value).ToList();
         if (segments.Count == 0)
         {
+            RequireAllFiles(kept);
             return null;
         }
 
         var timeline = segments.Where(segment => File.Exists(Path.Combine(kept.Path, TimelineHistory.FileName(segment.Timeline))))
             .Select(segment => segment.Timeline).DefaultIfEmpty(segments.Min(segment => segment.Timeline)).Max();
         var history = LocalWal.ReadHistory(kept.Path, timeline);
-        if (history.ForkFrom(current) is not { Lsn: { } fork } common)
+        if (history.ForkFrom(current) is not { Lsn: { } fork } common || !loss.HasDiscarded(history, current))
         {
             return null;
         }
 
+        RequireAllFiles(kept);
         using var reader = new WalReader(kept.Path, history, control.SegmentBytes, control.PageBytes);
         var first = reader.Read(fork);
         var last = first;

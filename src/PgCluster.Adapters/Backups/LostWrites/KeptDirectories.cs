@@ -20,7 +20,7 @@ internal sealed class KeptDirectories(LocalPostgresOptions options)
             where path.StartsWith(prefix, StringComparison.Ordinal)
             let time = path[prefix.Length..].Replace("Z", "", StringComparison.Ordinal)
             let wal = name == OldDataDirectory ? Path.Combine(path, "pg_wal") : path
-            where Directory.Exists(wal)
+            where Directory.Exists(wal) && !(name + time).StartsWith(RestorePlaces.ReplacedPrefix, StringComparison.Ordinal)
             orderby time descending
             select new KeptDirectory(wal, IsLimited: name == KeptWal.Prefix);
     }

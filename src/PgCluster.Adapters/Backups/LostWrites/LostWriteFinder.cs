@@ -5,12 +5,17 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Backups;
 
 /// <summary>
-/// Finds the changes in the WAL that this node discarded last. A temporary server recovers a backup to the fork, and then through that WAL.
+/// Finds the changes in the WAL that this node discarded. A temporary server recovers a backup to the fork, and then through that WAL.
 /// The blocks that the lost transactions changed are read at both points and compared.
 /// </summary>
 internal sealed class LostWriteFinder(ServerInstance server)
 {
     internal long MemoryLimitBytes { get; init; } = MemoryLimit.Default;
+
+    internal LossEvent Event { get; init; } = new(null, null);
+
+    /// <summary>Null to search the WAL that the node has kept.</summary>
+    internal string? WalDirectory { get; init; }
 
     /// <summary>Returns an empty list only when the complete discarded WAL contains no committed change.</summary>
     /// <param name="restore">Restores a backup that ended before the target. It is not called when no transaction committed.</param>
@@ -25,7 +30,7 @@ internal sealed class LostWriteFinder(ServerInstance server)
         {
             var control = await ControlData.ReadAsync(
                 server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
-            var wal = new DiscardedWalSearch(server, control).Find(cancellationToken);
+            var wal = new DiscardedWalSearch(server, control).Find(Event, WalDirectory, cancellationToken);
             var writes = await CompareAsync(wal, restore, cancellationToken);
             return [.. writes.Select(write => write with { ForkLsn = wal.Fork, WalDirectory = wal.Directory })];
         }
@@ -52,18 +57,18 @@ internal sealed class LostWriteFinder(ServerInstance server)
         }
 
         // The repository need not know a timeline that this node began after the fork.
-        await using var recovery = await restore(new RecoveryTarget(wal.ForkTimeline) { Lsn = wal.Fork }, cancellationToken);
+        await using var recovery = await restore(new RecoveryTarget(wal.ForkTimeline, wal.Fork), cancellationToken);
         await scan.ReadBeforeForkAsync(lost, recovery, cancellationToken);
         recovery.RestoreCommand = wal.RestoreCommand(recovery.RestoreCommand);
 
         var comparison = new ClusterComparison(recovery, server.Options.Database, lost, memory);
-        var target = new RecoveryTarget(wal.History.Timeline) { Lsn = wal.Fork };
-        await recovery.RecoverAsync(target, cancellationToken);
+        var target = new RecoveryTarget(wal.History.Timeline, wal.Fork);
+        await recovery.PauseAtAsync(target, cancellationToken);
         using var spool = new RowSpool(recovery.DataDirectory, server.Owner);
         await comparison.ReadForkAsync(spool, cancellationToken);
 
         // Past the last commit, because a shutdown checkpoint releases the locks of transactions that never ended.
-        await recovery.RecoverAsync(target with { Lsn = wal.Last.Begin, Inclusive = true }, cancellationToken);
+        await recovery.PauseAtAsync(target with { Lsn = wal.Last.Begin, Inclusive = true }, cancellationToken);
         return await comparison.CompareAsync(cancellationToken);
     }
 }

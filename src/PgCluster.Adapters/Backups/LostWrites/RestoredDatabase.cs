@@ -36,7 +36,7 @@ internal sealed class RestoredDatabase(NpgsqlConnection connection) : IAsyncDisp
 
     internal static async Task<RestoredDatabase> OpenAsync(RecoveryServer recovery, string name, CancellationToken cancellationToken)
     {
-        var database = new RestoredDatabase(await recovery.OpenAsync(name, cancellationToken));
+        var database = new RestoredDatabase(await recovery.Temporary.OpenAsync(name, cancellationToken));
         await using var command = database.Command(Settings);
         await command.ExecuteNonQueryAsync(cancellationToken);
         return database;

@@ -27,7 +27,7 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
                 return new($"the PostgreSQL user cannot write to the directory {closed}");
             }
 
-            using var scratch = new ScratchServer(server);
+            await using var scratch = new TrialServer(server);
             await scratch.CreateAsync(
                 ManagedText.WithSettings(new ManagedFile(server.MainConfigFile, server.Owner, server.Time).Bytes, files),
                 cancellationToken);
@@ -37,11 +37,11 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
 
             Task<SettingsTrial> InspectAsync(NpgsqlConnection connection) => this.InspectAsync(scratch, connection, cancellationToken);
         }
-        catch (ScratchServerException e) when (e.Message.Contains("could not map anonymous shared memory", StringComparison.Ordinal))
+        catch (TrialServerException e) when (e.Message.Contains("could not map anonymous shared memory", StringComparison.Ordinal))
         {
             return new(null) { Untested = $"the host has no memory for a second server ({e.Message})" };
         }
-        catch (Exception e) when (e is ScratchServerException or PostgresException)
+        catch (Exception e) when (e is TrialServerException or PostgresException)
         {
             return new(e is PostgresException login ? $"a login fails: {login.MessageText}" : e.Message);
         }
@@ -51,12 +51,12 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
         }
     }
 
-    private async Task<SettingsTrial> InspectAsync(ScratchServer scratch, NpgsqlConnection connection, CancellationToken cancellationToken)
+    private async Task<SettingsTrial> InspectAsync(TrialServer scratch, NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         if (files.Access is { } rules)
         {
             // The view reads the file, so the rules need not admit this session.
-            scratch.WriteAccessFile(string.Join('\n', rules));
+            scratch.WriteAccessFile(rules);
             var invalid = await PostgresConnection.ScalarAsync(connection, AccessErrorSql, cancellationToken);
             if (invalid?.Split(' ', 2) is [var line, var error])
             {
@@ -68,14 +68,12 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
     }
 
     /// <summary>Checked before the start: a kernel that overcommits would grant the memory, and then kill the real server.</summary>
-    private async Task<string?> FindMemoryShortageAsync(ScratchServer scratch, CancellationToken cancellationToken)
+    private async Task<string?> FindMemoryShortageAsync(TrialServer scratch, CancellationToken cancellationToken)
     {
         var needed = PostgresBinaries.ReadMajor(server.Options.DataDirectory) >= 15
             ? ConfigurationQuery.Number(await scratch.ReadAsync("shared_memory_size", cancellationToken))
             : ConfigurationQuery.Number(await scratch.ReadAsync("shared_buffers", cancellationToken)) / 128;
-        var memory = (await File.ReadAllLinesAsync("/proc/meminfo", cancellationToken))
-            .Select(line => line.Split([':', ' '], StringSplitOptions.RemoveEmptyEntries))
-            .ToDictionary(line => line[0], line => ConfigurationQuery.Number(line[1]) / 1024);
+        var memory = HostMemory.ReadMegabytes();
         var (available, what) = await scratch.ReadAsync("huge_pages", cancellationToken) == "on"
             ? (memory.GetValueOrDefault("Hugetlb"), "huge pages")
             : (memory["MemTotal"], "memory");
@@ -86,7 +84,7 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
     }
 
     /// <summary>Relative paths refer to the real data directory.</summary>
-    private async Task<IReadOnlyList<string>> TlsArgumentsAsync(ScratchServer scratch, CancellationToken cancellationToken)
+    private async Task<IReadOnlyList<string>> TlsArgumentsAsync(TrialServer scratch, CancellationToken cancellationToken)
     {
         var arguments = new List<string>();
         foreach (var name in await scratch.ReadAsync("ssl", cancellationToken) == "on" ? TlsFiles : [])

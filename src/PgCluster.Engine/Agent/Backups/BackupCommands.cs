@@ -1,4 +1,5 @@
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
@@ -7,6 +8,22 @@ namespace PgCluster.Engine.Agent;
 internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : IBackupAgent
 {
     public Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) => RepositoryReader.SurveyAsync(node, cancellationToken);
+
+    public async Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken)
+    {
+        var survey = (await new WalCollector(node).SurveyAsync(cancellationToken)).Survey;
+        var (data, error) = await PointInTimeRecovery.SurveyCurrentAsync(node, cancellationToken);
+        var findings = data is null ? [RestoreFindings.Unknown(error)] : RestoreFindings.OfCurrent(data);
+        return survey with { Checks = [.. survey.Checks!, .. findings] };
+    }
+
+    public Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken) => Task.FromResult(node.Backups.Wal.List());
+
+    public Task<ReadOnlyMemory<byte>> ReadWalAsync(string directory, string name, int offset, CancellationToken cancellationToken) =>
+        Task.FromResult(node.Backups.Wal.Read(directory, name, offset));
+
+    public Task RemoveBackupAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken) =>
+        new BackupExpiry(node).RemoveAsync(confirmed, cancellationToken);
 
     public Task StartRecoveryAsync(RecoveryOrder order, CancellationToken cancellationToken) =>
         recovery.StartAsync(order, cancellationToken);
@@ -41,10 +58,22 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
 
         var hold = await node.Store.GetAsync(StoreKeys.BackupHold, cancellationToken);
         List<string> removed = [];
-        if (!recovery.IsIdle && recovery.State is { Order: { Purpose: not RecoveryPurposes.ScheduledTest } order })
+        if (recovery.State is { Order: { Purpose: not RecoveryPurposes.ScheduledTest } order })
         {
+            removed.AddRange(recovery.IsIdle ? [] : [$"the temporary server of a {order.Purpose}"]);
             await recovery.DiscardAsync(order.Id, null, cancellationToken);
-            removed.Add($"the temporary server of a {order.Purpose}");
+        }
+
+        try
+        {
+            await recovery.ArchiveReplacedAsync(cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            throw new PgClusterException(e.Reason, $"the replaced data has WAL that could not be archived: {e.Message}", e)
+            {
+                Remedy = "repair the repository; to give up that WAL instead, delete the directories named before-restore-ID",
+            };
         }
 
         removed.AddRange(node.Backups.Restore.RemoveReplaced());
@@ -61,15 +90,20 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
     {
         var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
         var (timeline, system) = await copy.PrepareAsync(id, cancellationToken);
-        return new(id, node.Self.Name, timeline, system, state.Cluster?.SystemIdentifier ?? system);
+        return new(id, node.Self.Name, timeline, system, state.Cluster?.SystemIdentifier ?? system)
+        {
+            ReplacedTimeline = state.Cluster?.IsForeign(system) == true || node.OnlyReadsRepository ? null : state.LastLeader?.Timeline,
+            CopyOf = node.OnlyReadsRepository ? StanzaRule.AddressOf(node.Config) : null,
+            HadLeader = (state.Leader?.Node ?? node.Self.Name) != node.Self.Name ? true : null,
+            IsInPlace = recovery.IsInPlace ? true : null,
+        };
     }
 
     /// <summary>Writing <c>/cluster</c> also invalidates every election and lease acquisition that began earlier.</summary>
     private async Task CommitAsync(IRestoredCopy copy, RestoreRecord record, OperationToken operation, CancellationToken cancellationToken)
     {
         var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
-        if ((state.Leader?.Node ?? record.Node) != record.Node || recovery.NextTimeline(state) > record.Timeline
-            || state.Cluster is not { } cluster)
+        if (recovery.NextTimeline(state) > record.Timeline || state.Cluster is not { } cluster)
         {
             throw Stale("a failover happened during the restore");
         }
@@ -88,7 +122,9 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
             [
                 new StoreOperation.Put(StoreKeys.Restore, record.ToJson()),
                 new StoreOperation.Put(StoreKeys.Cluster, (identity with { Incarnation = cluster.NextIncarnation }).ToJson()),
-                new StoreOperation.Put(StoreKeys.BackupRequest, new BackupRequest(record.Id, BackupType.Full).ToJson()),
+                node.OnlyReadsRepository
+                    ? new StoreOperation.Delete(StoreKeys.BackupRequest)
+                    : new StoreOperation.Put(StoreKeys.BackupRequest, new BackupRequest(record.Id, BackupType.Full).ToJson()),
             ],
             CancellationToken.None);
         if (!commit.Succeeded)

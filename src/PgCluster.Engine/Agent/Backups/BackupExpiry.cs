@@ -40,7 +40,7 @@ internal sealed partial class BackupExpiry(NodeContext node)
         {
             await using var lease = await node.Store.GrantLeaseAsync(LeaseTtl, cancellationToken);
             using var announced = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Lost, node.Lease.Token);
-            await node.Store.PutAsync(StoreKeys.BackupExpiry, node.Self.Name, lease, announced.Token);
+            await AnnounceAsync(lease, announced.Token);
             if (await FindHoldAsync(announced.Token) is { } hold)
             {
                 // An operator also completes a restore to try another target, so the expiry then waits for the next backup.
@@ -53,8 +53,8 @@ internal sealed partial class BackupExpiry(NodeContext node)
                 return false;
             }
 
-            var catalog = await node.Backups.Repository.ReadAsync(announced.Token);
-            if (ExpiryRule.FullBackupsToKeep(node.Config.Backup, catalog, node.Cluster, node.Restore) is { } count)
+            var catalog = await node.Backups.Repository.ReadAsync(CatalogDepth.AllWal, announced.Token);
+            if (ExpiryRule.FullBackupsToKeep(node.Config.Backup, catalog, node.Cluster, node.Restore, node.Time.GetUtcNow()) is { } count)
             {
                 await node.Backups.Repository.ExpireAsync(count, announced.Token);
             }
@@ -72,9 +72,38 @@ internal sealed partial class BackupExpiry(NodeContext node)
         return true;
     }
 
+    /// <inheritdoc cref="Ports.IBackupAgent.RemoveBackupAsync"/>
+    public async Task RemoveAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken)
+    {
+        await using var lease = await node.Store.GrantLeaseAsync(LeaseTtl, cancellationToken);
+        using var announced = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Lost);
+        await AnnounceAsync(lease, announced.Token);
+        var (survey, catalog, _) = await RepositoryReader.ReadAsync(node, [], announced.Token);
+        var obstacle = node.OnlyReadsRepository || !StanzaRule.IsOwn(catalog.SystemIdentifier, node.Cluster)
+            ? "the stanza belongs to another cluster"
+            : confirmed is not [var label, ..] || !BackupChain.Removal(survey, label).Backups.SequenceEqual(confirmed)
+                ? "the backups have changed since the confirmation"
+            : ExpiryRule.FindReader(await AskAllAsync(announced.Token));
+        await (obstacle is null
+            ? node.Backups.Repository.RemoveAsync(catalog, catalog.Backups.First(one => one.Label == confirmed[0]), announced.Token)
+            : throw new PgClusterException(Reason.PreflightFailed, $"no backup was removed, because {obstacle}"));
+    }
+
+    private async Task AnnounceAsync(IStoreLease lease, CancellationToken cancellationToken)
+    {
+        StoreOperation[] put = [new StoreOperation.Put(StoreKeys.BackupExpiry, node.Self.Name, lease)];
+        while (!(await node.Store.CommitAsync([new StoreCondition.Absent(StoreKeys.BackupExpiry)], put, cancellationToken)).Succeeded)
+        {
+            await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken);
+        }
+    }
+
+    private Task<RepositoryUser[]> AskAllAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(node.Config.Nodes.Select(member => AskAsync(member.Name, cancellationToken)));
+
     private async Task<ExpiryHold?> FindHoldAsync(CancellationToken cancellationToken)
     {
-        var nodes = await Task.WhenAll(node.Config.Nodes.Select(member => AskAsync(member.Name, cancellationToken)));
+        var nodes = await AskAllAsync(cancellationToken);
         return ExpiryRule.FindHold((await BackupRecords.ReadAsync(node.Store, cancellationToken)).Hold, nodes);
     }
 

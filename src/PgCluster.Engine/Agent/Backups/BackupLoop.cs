@@ -14,6 +14,7 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
 
     private readonly LeaderBackups _leader = new(node);
     private (int Postmaster, long At) _checked;
+    private (RestoreRecord? Restore, long? FailedAt) _archived;
     private long _testStartedAt;
     private string? _logged;
 
@@ -36,6 +37,8 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
                 recovery.ReportReplacedData();
             }
 
+            // After an interrupted restore in place, the node's base backup needs the space.
+            await (node.Status is { HalfRewound: true } ? recovery.RemoveLeftoversAsync(cancellationToken) : Task.CompletedTask);
             if (node is { WaitsFor: null, Jobs.Current: null, Cluster: { } cluster, Status: { State: NodeState.Running } server }
                 && !server.Restoring && !cluster.IsForeign(server.SystemIdentifier) && node.Restore?.Replaces(server) != true)
             {
@@ -57,6 +60,7 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
     private async Task RoundAsync(PostgresStatus server, CancellationToken cancellationToken)
     {
         var records = await BackupRecords.ReadAsync(node.Store, cancellationToken);
+        node.Work.BackupStatus = records.Status;
         var interval = node.BackupState.Problem is null ? BackupHealth.SurveyInterval : RetryInterval;
         if (_checked.Postmaster != server.PostmasterPid || node.Time.GetElapsedTime(_checked.At) > interval
             || (records.Request is not null && server.Role == NodeRole.Primary))
@@ -69,6 +73,12 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
             node.Work.UpdateBackupState(state => state with { Problem = problem });
         }
 
+        if (node.OnlyReadsRepository)
+        {
+            return;
+        }
+
+        await ArchiveReplacedAsync(cancellationToken);
         if (server.Role == NodeRole.Primary && node.Lease.IsHeld)
         {
             await _leader.RunAsync(server, records, cancellationToken);
@@ -83,14 +93,37 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
         }
     }
 
+    /// <summary>A failure is retried, but does not prevent the backups.</summary>
+    private async Task ArchiveReplacedAsync(CancellationToken cancellationToken)
+    {
+        if (_archived.Restore != node.Restore || (_archived.FailedAt is { } at && node.Time.GetElapsedTime(at) > RetryInterval))
+        {
+            try
+            {
+                _archived = (node.Restore, null);
+                await recovery.ArchiveReplacedAsync(cancellationToken);
+            }
+            catch (PgClusterException e)
+            {
+                _archived.FailedAt = node.Time.GetTimestamp();
+                LogNotArchived(node.Logger, e.Message);
+            }
+        }
+    }
+
     /// <summary>A standby also reads the repository, because it must be able to archive after its promotion.</summary>
     private async Task<string?> FindProblemAsync(PostgresStatus server, BackupStatus? status, CancellationToken cancellationToken)
     {
+        if (node.OnlyReadsRepository && !node.Config.Backup.ReadOnly)
+        {
+            return $"the cluster is a copy, and the stanza {node.Restore?.CopyOf} is the original's; set backup.read_only or backup.stanza";
+        }
+
         try
         {
             return await node.Backups.Repository.ConfigureServerAsync(cancellationToken)
                 ?? (server.Role == NodeRole.Standby && status?.Newest is not null
-                    && await node.Backups.Repository.ReadAsync(cancellationToken) is { Backups.Count: 0 }
+                    && await node.Backups.Repository.ReadAsync(CatalogDepth.Backups, cancellationToken) is { Backups.Count: 0 }
                     ? "its repository lacks the backups that the leader sees; all nodes must share one repository"
                     : null);
         }
@@ -102,4 +135,7 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
 
     [LoggerMessage(2500, LogLevel.Warning, "Could not run the backup schedule: {Error}")]
     private static partial void LogFailed(ILogger logger, string error);
+
+    [LoggerMessage(2508, LogLevel.Warning, "Could not archive the WAL from before the restore: {Error}")]
+    private static partial void LogNotArchived(ILogger logger, string error);
 }

@@ -63,7 +63,8 @@ internal sealed partial class LeaderBackups(NodeContext node)
         {
             var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
             var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server);
-            if (isUpgrade || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
+            if (isUpgrade || (survey.HasNewRepository && StanzaRule.IsOwn(survey.SystemIdentifier, node.Cluster))
+                || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
             {
                 await node.Backups.Repository.CreateStanzaAsync(isUpgrade, cancellationToken);
                 survey = await RepositoryReader.SurveyAsync(node, cancellationToken);

@@ -7,7 +7,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>
-/// Runs one recovery into a temporary server at a time. A recovery does not touch the node's own server.
+/// Runs one recovery into a temporary server at a time. Only a restore in place touches the node's own server.
 /// </summary>
 #pragma warning disable CA1001 // Its semaphore and token source have no handle or timer.
 internal sealed partial class NodeRecovery(LongWork owner)
@@ -16,6 +16,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
     private const int PageBytes = 1 << 20;
 
     private readonly SemaphoreSlim _gate = new(1, 1);
+    private readonly SemaphoreSlim _archiving = new(1, 1);
     private CancellationTokenSource _cancel = new();
     private Task _running = Task.CompletedTask;
     private volatile RecoveryState? _state;
@@ -28,6 +29,8 @@ internal sealed partial class NodeRecovery(LongWork owner)
 
     public bool IsIdle => _state is null or { Progress: null, Server: null };
 
+    public bool IsInPlace => _state is { Order.IsInPlace: true } && !IsIdle;
+
     private NodeContext Node => owner.Node;
 
     public Task StartAsync(RecoveryOrder order, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
@@ -35,13 +38,13 @@ internal sealed partial class NodeRecovery(LongWork owner)
         var busy = _isClosed ? "is stopping"
             : Node.Jobs.Current is { Info.Kind: JobKinds.Restore } job ? $"is busy with a {job.Info}"
             : await IsCopyNeededAsync(order, cancellationToken) ? "has not installed the restored data yet"
-            : !IsIdle && _state!.Order.Purpose != RecoveryPurposes.ScheduledTest ? $"has an unfinished {_state.Order.Purpose}"
+            : _state is { IsUnfinished: true } ? $"has an unfinished {_state.Order.Purpose}"
             : null;
         if (busy is not null)
         {
             throw new PgClusterException(Reason.LockHeld, $"the agent of {Node.Self.Name} {busy}")
             {
-                Target = Node.Self.Name, Remedy = "wait for it, or run Complete-PgClusterRestore to cancel it and remove its server",
+                Target = Node.Self.Name, Remedy = "wait for it, or run Complete-PgClusterRestore -SideServer to cancel it",
             };
         }
 
@@ -57,6 +60,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
         if (_state?.Order.Id == id)
         {
             await EndAsync();
+            await (_state.Order.Purpose == RecoveryPurposes.StandbyCopy ? RemoveFilesAsync() : Task.CompletedTask);
             if (testError is not null && _state.Test is { } test)
             {
                 await RecordAsync(test with { Error = testError }, cancellationToken);
@@ -88,16 +92,20 @@ internal sealed partial class NodeRecovery(LongWork owner)
         }
     }, cancellationToken);
 
-    /// <summary>Call it only while the node's own server runs with current data, so that no restore still needs the copy.</summary>
+    /// <summary>Removes the copy that an earlier agent has left, unless a restore still needs it.</summary>
     public Task RemoveLeftoversAsync(CancellationToken cancellationToken) =>
         _hasRemovedLeftovers ? Task.CompletedTask : ExclusivelyAsync(async () =>
     {
-        if (!_hasRemovedLeftovers)
+        if (!_hasRemovedLeftovers && !await IsCopyNeededAsync(null, cancellationToken))
         {
             await Node.Backups.Restore.RemoveCopyAsync(cancellationToken);
             _hasRemovedLeftovers = true;
         }
     }, cancellationToken);
+
+    /// <summary>Two pushes of one segment at a time would write the same temporary file.</summary>
+    public Task ArchiveReplacedAsync(CancellationToken cancellationToken) =>
+        ExclusivelyAsync(_archiving, () => new WalCollector(Node).ArchiveReplacedAsync(cancellationToken), cancellationToken);
 
     public void ReportReplacedData() =>
         owner.UpdateBackupState(state => state with { HasReplacedData = Node.Backups.Restore.HasReplaced() });
@@ -133,13 +141,14 @@ internal sealed partial class NodeRecovery(LongWork owner)
 
     /// <summary>
     /// All recoveries use one directory, which holds the cluster's only current data from the commit of a restore until its installation.
-    /// Only another restore may replace that data, and only after the installation has failed.
+    /// Only another restore may replace that data, and only after the installation has failed or ended.
     /// </summary>
-    private async Task<bool> IsCopyNeededAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    private async Task<bool> IsCopyNeededAsync(RecoveryOrder? order, CancellationToken cancellationToken)
     {
         var state = await Node.ReadStateAsync(cancellationToken);
         return state.Restore is { } restore && restore.Node == Node.Self.Name && restore.IsPending(state.LastLeader)
-            && (order.Purpose != RecoveryPurposes.Restore || Node.Rejoin.LastFailure is null);
+            && (order?.Purpose != RecoveryPurposes.Restore
+                || (Node.Rejoin.LastFailure is null && Node.Status?.Timeline != restore.Timeline));
     }
 
     private async Task RunAsync(RecoveryOrder order, CancellationToken cancellationToken)
@@ -147,12 +156,16 @@ internal sealed partial class NodeRecovery(LongWork owner)
         try
         {
             await HoldExpiryAsync(order, cancellationToken);
+            await Node.Backups.Restore.RemoveCopyAsync(cancellationToken);
+            var recovery = new PointInTimeRecovery(owner, order, Report, cancellationToken);
             await (order.Purpose switch
             {
-                RecoveryPurposes.Restore => RestoreAsync(order, cancellationToken),
-                RecoveryPurposes.LostWrites => FindLostWritesAsync(order, cancellationToken),
+                RecoveryPurposes.Restore => RestoreAsync(recovery),
+                RecoveryPurposes.StandbyCopy => Node.Backups.Restore.CopySideServerAsync(
+                    order.Id, Node.UpstreamOf(order.Source!.Node), order.Source.Port, Report, cancellationToken),
+                RecoveryPurposes.LostWrites => FindLostWritesAsync(recovery, order, cancellationToken),
                 RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest =>
-                    TestAsync(order, cancellationToken),
+                    TestAsync(recovery, order, cancellationToken),
                 _ => throw new PgClusterException(
                     Reason.NotSupportedHere, $"the agent of {Node.Self.Name} is too old for a {order.Purpose}"),
             });
@@ -166,14 +179,14 @@ internal sealed partial class NodeRecovery(LongWork owner)
                 ? new(Reason.Cancelled, $"the {order.Purpose} was cancelled")
                 : new(Reason.RestoreFailed, $"the {order.Purpose} on {Node.Self.Name} failed: {e.Message}"));
             LogFailed(Node.Logger, order.Purpose, error.Message);
-            owner.UpdateBackupState(state => state with { Recovery = null });
+            await RemoveFilesAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _state = _state! with { Progress = null, Error = error.Message, ErrorReason = error.Reason, Remedy = error.Remedy };
         }
     }
 
     private async Task HoldExpiryAsync(RecoveryOrder order, CancellationToken cancellationToken)
     {
-        if (order.Purpose == RecoveryPurposes.Restore)
+        if (order.Purpose == RecoveryPurposes.Restore && !Node.OnlyReadsRepository)
         {
             await RestoreHold.PlaceAsync(Node.Store, Node.Self.Name, Node.Time.GetUtcNow(), cancellationToken);
         }
@@ -188,55 +201,19 @@ internal sealed partial class NodeRecovery(LongWork owner)
         }
     }
 
-    private async Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken)
-    {
-        var survey = await RepositoryReader.SurveyAsync(Node, cancellationToken);
-        return StanzaRule.VersionMismatch(survey, Node.Self.Name, Node.Status?.ServerVersion) is { } mismatch
-            ? throw new PgClusterException(Reason.PreflightFailed, mismatch) { Remedy = "use a cluster with the same major version" }
-            : survey;
-    }
+    private async Task RestoreAsync(PointInTimeRecovery recovery) => _copy = await recovery.RestoreAsync();
 
-    private async Task RestoreAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    private async Task TestAsync(PointInTimeRecovery recovery, RecoveryOrder order, CancellationToken cancellationToken)
     {
-        var survey = await SurveyAsync(cancellationToken);
-        if (survey.IsLive && BackupChoice.For(order, survey).Range is { IsCurrent: true, MissingSegment: null })
-        {
-            try
-            {
-                Report("archiving the current WAL segment");
-                await Node.Backups.Repository.ArchiveCurrentWalAsync(cancellationToken);
-                await Node.ProbeAsync(cancellationToken);
-                survey = await SurveyAsync(cancellationToken);
-            }
-            catch (PgClusterException) when (order is not { Time: null, Lsn: null, RestorePoint: null })
-            {
-                // The archive may have the target already. If not, the recovery fails.
-            }
-        }
-
-        _copy = await Node.Backups.Restore.RecoverAsync(order, BackupChoice.For(order, survey), Report, cancellationToken);
-        try
-        {
-            var state = await ClusterState.ReadAsync(Node.Store, Node.Config, cancellationToken);
-            await _copy.PromoteAsync(Math.Max(survey.NewestTimeline + 1, NextTimeline(state)), cancellationToken);
-        }
-        catch
-        {
-            await DisposeCopyAsync();
-            throw;
-        }
-    }
-
-    private async Task TestAsync(RecoveryOrder order, CancellationToken cancellationToken)
-    {
-        var survey = await SurveyAsync(cancellationToken);
+        var view = await recovery.SurveyAsync();
+        var survey = view.Survey;
         var choice = BackupChoice.For(order, survey);
         var (startedAt, began) = Node.History.Now;
         var result =
             new BackupTestResult { Label = choice.Backup.Label, Node = Node.Self.Name, StartedAt = startedAt, Bytes = choice.Bytes };
         try
         {
-            _copy = await Node.Backups.Restore.RecoverAsync(order, choice, Report, cancellationToken);
+            _copy = await recovery.RecoverAsync(view, timeline: 0);
             result =
                 result with { RecoveredLsn = _copy.Server.RecoveredLsn, RecoverySeconds = Node.Time.GetElapsedTime(began).TotalSeconds };
             Report("running pg_amcheck");
@@ -250,7 +227,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
 
         if (!result.Passed || order.Purpose != RecoveryPurposes.ScriptedTest)
         {
-            await DisposeCopyAsync();
+            await RemoveFilesAsync();
         }
 
         // An old backup that passes says nothing about the one that a restore would use.
@@ -261,13 +238,27 @@ internal sealed partial class NodeRecovery(LongWork owner)
         }
     }
 
-    private async Task FindLostWritesAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    private async Task FindLostWritesAsync(PointInTimeRecovery recovery, RecoveryOrder order, CancellationToken cancellationToken)
     {
-        // The discarded WAL has the segment of the fork, so the archive need not have it yet.
-        var survey = await SurveyAsync(cancellationToken) with { IsLive = true };
-        var writes = await Node.Backups.Restore.FindLostWritesAsync(
-            fork => BackupChoice.For(order with { Lsn = fork }, survey).Backup, Report, cancellationToken);
+        var replaced = order.LossTimeline == Node.Restore?.Timeline ? Node.Restore?.ReplacedTimeline : null;
+        await (replaced is null ? Task.CompletedTask : ArchiveReplacedAsync(cancellationToken));
+        var view = await recovery.SurveyAsync();
+        var loss = new LossEvent(order.LossTimeline, Node.Restore?.Timeline)
+        {
+            Archived = replaced is null ? null : view.SpanOf(BackupChoice.For(order with { Timeline = replaced }, view.Survey)),
+        };
+        var writes = await Node.Backups.Restore.FindLostWritesAsync(loss, BackupBeforeAsync, Report, cancellationToken);
+        await RemoveFilesAsync();
         _lostWrites = JsonSerializer.SerializeToUtf8Bytes(writes, EngineJson.Default.LostWrites);
+
+        async Task<ClusterBackup> BackupBeforeAsync(Lsn fork)
+        {
+            // The discarded WAL has the segment of the fork, so the archive need not have it yet.
+            var backup = BackupChoice.For(order with { Lsn = fork }, view.Survey with { IsLive = true }).Backup;
+            return await Node.Backups.Repository.FindNewTablespaceAsync(backup.Label, cancellationToken) is { } location
+                ? throw new PgClusterException(Reason.PreflightFailed, $"the tablespace in {location} is newer than backup {backup.Label}")
+                : backup;
+        }
     }
 
     private Task<long> RecordAsync(BackupTestResult result, CancellationToken cancellationToken) => Node.Store.PutAsync(
@@ -287,8 +278,20 @@ internal sealed partial class NodeRecovery(LongWork owner)
         await _cancel.CancelAsync();
         await _running;
         _lostWrites = null;
-        _state = _state is null ? null : _state with { Server = null };
+        try
+        {
+            await DisposeCopyAsync();
+        }
+        finally
+        {
+            _state = _state is null ? null : _state with { Server = null };
+        }
+    }
+
+    private async Task RemoveFilesAsync()
+    {
         await DisposeCopyAsync();
+        await Node.Backups.Restore.RemoveCopyAsync(CancellationToken.None);
     }
 
     private async Task DisposeCopyAsync()
@@ -300,16 +303,18 @@ internal sealed partial class NodeRecovery(LongWork owner)
         }
     }
 
-    private async Task ExclusivelyAsync(Func<Task> work, CancellationToken cancellationToken)
+    private Task ExclusivelyAsync(Func<Task> work, CancellationToken cancellationToken) => ExclusivelyAsync(_gate, work, cancellationToken);
+
+    private static async Task ExclusivelyAsync(SemaphoreSlim gate, Func<Task> work, CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken);
+        await gate.WaitAsync(cancellationToken);
         try
         {
             await work();
         }
         finally
         {
-            _gate.Release();
+            gate.Release();
         }
     }
 

@@ -6,17 +6,41 @@ namespace PgCluster.Engine.Agent;
 /// <summary>Compares the repository with the local server's timeline and archive position.</summary>
 internal static class RepositoryReader
 {
-    public static async Task<BackupSurvey> SurveyAsync(NodeContext node, CancellationToken cancellationToken)
+    public static async Task<BackupSurvey> SurveyAsync(NodeContext node, CancellationToken cancellationToken) =>
+        (await ReadAsync(node, [], cancellationToken)).Survey;
+
+    /// <param name="sources">WAL that counts as archived. It is listed before the archive, so a segment is in at least one.</param>
+    public static async Task<RepositoryView> ReadAsync(
+        NodeContext node, IReadOnlyList<WalSource> sources, CancellationToken cancellationToken)
     {
         var (repository, server) = (node.Backups.Repository, node.Status);
-        var catalog = await repository.ReadAsync(cancellationToken);
+        var wal = new UnarchivedWal(await repository.ReadAsync(CatalogDepth.AllWal, cancellationToken), sources);
+        var catalog = wal.Catalog;
 
         // After a failover during the read, the archive has a history file that the earlier probe does not know.
-        var isCurrent = server is { State: NodeState.Running } && server.SystemIdentifier == catalog.SystemIdentifier
-            && node.Status?.Timeline == server.Timeline && node.Restore?.Replaces(server) != true;
-        var survey = isCurrent
-            ? RestorableRanges.Survey(catalog, repository.ReadLocalHistory(server!.Timeline), server.Archive?.Position)
-            : RestorableRanges.Survey(catalog, null, null);
-        return survey with { IsLive = isCurrent && server!.Role == NodeRole.Primary };
+        if (server is not { State: NodeState.Running } || server.SystemIdentifier != catalog.SystemIdentifier || node.OnlyReadsRepository
+            || node.Status?.Timeline != server.Timeline || node.Restore?.Replaces(server) == true)
+        {
+            return new(RestorableRanges.Survey(catalog, null, null), catalog, wal);
+        }
+
+        var live = repository.ReadLocalHistory(server.Timeline);
+        var survey = RestorableRanges.Survey(catalog, live, server.Archive?.Position) with { IsLive = server.Role == NodeRole.Primary };
+        if (survey.Ranges is [.., { IsCurrent: true, Backups: [.., var newest] }]
+            && await repository.FindNewTablespaceAsync(newest, cancellationToken) is { } location)
+        {
+            var gap = $"the tablespace in {location} is newer than the last backup, so no time after its creation can be restored";
+            survey = survey with { NewTablespace = location, Gaps = [.. survey.Gaps, gap] };
+        }
+
+        return new(survey, catalog with { Histories = [live, .. catalog.Histories] }, wal);
     }
+}
+
+internal sealed record RepositoryView(BackupSurvey Survey, BackupCatalog Catalog, UnarchivedWal Unarchived)
+{
+    /// <summary>The WAL from the start of a backup to the end of its range.</summary>
+    public WalSpan SpanOf(BackupChoice choice) => new(
+        Catalog.SystemIdentifier!, Catalog.Histories.FirstOrDefault(h => h.Timeline == choice.Range.Timeline) ?? new(1, []),
+        Catalog.SegmentBytes, Lsn.Parse(choice.Backup.StartLsn), Lsn.Parse(choice.Range.ToLsn));
 }

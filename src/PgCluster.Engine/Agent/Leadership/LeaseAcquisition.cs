@@ -64,11 +64,21 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
     }
 
     /// <summary>A restore holds no election, so nothing else detects a primary that its agent and watchdog have failed to stop.</summary>
-    private async Task<string?> FindReplacedPrimaryAsync(ClusterState state, CancellationToken cancellationToken) =>
-        state is { Restore: { } restore, LastLeader: { Left: null } last } && restore.IsPending(last) && last.Node != node.Self.Name
-            && await voter.RunsAsPrimaryAsync(last.Node, cancellationToken)
+    private async Task<string?> FindReplacedPrimaryAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        if (state is not { Restore: { } restore, LastLeader: { Left: null } last } || !restore.IsPending(last)
+            || last.Node == node.Self.Name)
+        {
+            return null;
+        }
+
+        var timeout = node.Config.Failover.HealthCheckTimeout;
+        return await voter.RunsAsPrimaryAsync(last.Node, cancellationToken)
             ? $"PostgreSQL on {last.Node} still runs with the data from before the restore; stop it"
+            : restore.HadLeader == true && last.MayStillRun && await node.FindServerAsync(last.Node, timeout, cancellationToken) is null
+                ? $"{last.Node} has no watchdog and has not confirmed its shutdown; start its agent, or power it off and restore again"
             : null;
+    }
 
     /// <summary>The write that creates or updates the record; none if it is current.</summary>
     private StoreOperation[] Record(ClusterState state, PostgresStatus server, IReadOnlyDictionary<string, string> policy)

@@ -40,6 +40,8 @@ internal sealed class NodeLeader(
         // Record the policy in the same transaction. If the leader died before its first update, no standby could be elected.
         var policy = status is { Role: NodeRole.Primary, State: NodeState.Running }
             ? synchronous.Decide(status, state.Synchronous, isFailingOver: false).Record
+            : state.Restore?.IsPending(state.LastLeader) == true && state.LastLeader?.Node != node.Self.Name
+                ? await synchronous.PrepareRestoredAsync(status, state, cancellationToken)
             : null;
         return await acquisition.TakeAsync(
             admission, LastLeader.Resumed(node.Self.Name, status.Timeline, status.Lsn, state.LastLeader), Record(policy), early: null,

@@ -109,6 +109,11 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             try
             {
+                if (situation.IsReplaced && node.Config.Backup.IsEnabled)
+                {
+                    await node.Backups.Restore.PrepareReinitializationAsync(situation.Restore!, token);
+                }
+
                 var outcome = await RejoinAsync(job, plan, leader, rules.BaseBackup, hasData, token);
 
                 // A standby that simply resumes streaming needs no history entry.

@@ -122,6 +122,19 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
     }
 
     /// <summary>
+    /// Writes the first list of a restored server that has a standby's configuration, and returns its record. The server is stopped, so
+    /// its list is unknown, and every other node is expected to be reinitialized.
+    /// </summary>
+    public async Task<SynchronousPolicyRecord> PrepareRestoredAsync(
+        PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
+    {
+        var own = Inherited(SynchronousList.None, node.Config, _self, _ => true, state.Synchronous)
+            ?? First(SynchronousList.None, node.Config, _self, _ => true, state.SuspendedNodes.ContainsKey, isVoter, null);
+        await (_writing.IsCompleted ? SetAsync(own, cancellationToken) : throw StillWriting());
+        return own.Of(_self.Name, server.Timeline).Before(state.Synchronous?.EndedAt(WalPosition.Of(server)));
+    }
+
+    /// <summary>
     /// In manual mode, the list for a standby whose own list is unusable; null if it keeps its own. Some tools set the list only on the
     /// primary, and a base backup copies the primary's list, which may name too few nodes other than this one.
     /// </summary>

@@ -48,7 +48,8 @@ internal sealed class SafetyMonitor(
         List<ClusterEvent> events = [];
         if (error is null)
         {
-            Finding[] backups = config.Backup.IsEnabled ? await JudgeBackupsAsync(config, facts, cancellationToken) : [];
+            Finding[] backups =
+                config.Backup is { IsEnabled: true, ReadOnly: false } ? await JudgeBackupsAsync(config, facts, cancellationToken) : [];
             events.AddRange(_shared.Take([.. findings, .. backups]).Select(f => EventOf(config, f)));
         }
         else

@@ -30,6 +30,7 @@ internal sealed class ClusterBackups(ClusterScope cluster)
             throw NoRepository(view);
         }
 
+        RequireWritable(view);
         var request = new BackupRequest(NewId(), type);
         try
         {
@@ -82,10 +83,13 @@ internal sealed class ClusterBackups(ClusterScope cluster)
     }
 
     /// <summary>Returns the changes of the commits that a node discarded when it rejoined the cluster.</summary>
-    public Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(string node, IProgress<string>? progress, CancellationToken cancellationToken)
+    /// <param name="timeline">See <see cref="LossEvent.Timeline"/>.</param>
+    public Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
+        string node, int? timeline, IProgress<string>? progress, CancellationToken cancellationToken)
     {
         node = cluster.Config.Node(cluster.Config.NodeNamed(node)).Name;
-        var (agent, order) = (cluster.Peers.Backups(node), new RecoveryOrder(NewId(), RecoveryPurposes.LostWrites));
+        var agent = cluster.Peers.Backups(node);
+        var order = new RecoveryOrder(NewId(), RecoveryPurposes.LostWrites) { LossTimeline = timeline };
         return RecoveryWatch.RunAsync(cluster, node, order, async watch =>
         {
             await watch.WaitAsync(progress, cancellationToken);
@@ -118,6 +122,54 @@ internal sealed class ClusterBackups(ClusterScope cluster)
         // The restoring node releases the hold itself, unless it is down or no longer a member.
         await (hold is null ? Task.CompletedTask : RestoreHold.ReleaseAsync(cluster.Store, hold, cancellationToken));
         return (removed, [.. view.Nodes.Where(node => !node.Answers).Select(node => node.Name)]);
+    }
+
+    /// <summary>Cancels the recoveries of restores and removes their servers. The replaced data stays, and no backup expires.</summary>
+    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> RemoveSideServersAsync(
+        CancellationToken cancellationToken)
+    {
+        var view = await ObserveAsync(cancellationToken);
+        NodeOf(view);
+        List<string> removed = [];
+        foreach (var node in view.Nodes.Where(node => node.Backup is not null))
+        {
+            var agent = cluster.Peers.Backups(node.Name);
+            if (await agent.GetRecoveryAsync(cancellationToken) is { IsUnfinished: true, Order: var order })
+            {
+                await agent.DiscardRecoveryAsync(order.Id, null, cancellationToken);
+                removed.Add($"{node.Name}: the temporary server of a {order.Purpose}");
+            }
+        }
+
+        return (removed, [.. view.Nodes.Where(node => !node.Answers).Select(node => node.Name)]);
+    }
+
+    /// <summary>Removes a backup and its dependents. Returns null when the caller declines.</summary>
+    public async Task<BackupRemoval?> RemoveAsync(
+        string label, Func<BackupRemoval, Task<bool>> confirm, CancellationToken cancellationToken)
+    {
+        var view = await ObserveAsync(cancellationToken);
+        RequireWritable(view);
+        var agent = cluster.Peers.Backups(NodeOf(view).Name);
+        var removal = BackupChain.Removal(await agent.SurveyAsync(cancellationToken), label);
+        if (!await confirm(removal))
+        {
+            return null;
+        }
+
+        await agent.RemoveBackupAsync(removal.Backups, cancellationToken);
+        return removal;
+    }
+
+    private static void RequireWritable(ClusterView view)
+    {
+        if (view.Nodes.Any(node => node.Backup?.IsReadOnly == true))
+        {
+            throw new PgClusterException(Reason.InvalidConfiguration, $"cluster {view.Cluster} has backup.read_only set")
+            {
+                Remedy = "run the command on the cluster that owns the repository",
+            };
+        }
     }
 
     private static PgClusterException NoRepository(ClusterView view) => view.Nodes.Any(node => node.Answers)

@@ -10,6 +10,9 @@ internal sealed class RecoveryWatch(ClusterScope cluster, string node, string id
     // A recovery may take hours, and must not be given up because of a short network fault.
     private static readonly TimeSpan SilenceLimit = TimeSpan.FromSeconds(30);
 
+    /// <summary>True when the last attempt to reach the agent has failed.</summary>
+    public bool HasLostContact { get; private set; }
+
     /// <summary>Starts a recovery. If <paramref name="use"/> fails or is cancelled, the recovery is discarded.</summary>
     public static async Task<T> RunAsync<T>(
         ClusterScope cluster, string node, RecoveryOrder order, Func<RecoveryWatch, Task<T>> use, CancellationToken cancellationToken)
@@ -37,10 +40,11 @@ internal sealed class RecoveryWatch(ClusterScope cluster, string node, string id
             try
             {
                 state = await cluster.Peers.Backups(node).GetRecoveryAsync(cancellationToken);
-                heardAt = cluster.Time.GetTimestamp();
+                (heardAt, HasLostContact) = (cluster.Time.GetTimestamp(), false);
             }
             catch (PgClusterException e) when (e.Reason == Reason.AgentUnreachable && cluster.Time.GetElapsedTime(heardAt) < SilenceLimit)
             {
+                HasLostContact = true;
                 await Task.Delay(PollInterval * 10, cluster.Time, cancellationToken);
                 continue;
             }

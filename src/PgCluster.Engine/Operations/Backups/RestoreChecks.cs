@@ -1,4 +1,3 @@
-using System.Globalization;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -14,20 +13,64 @@ internal static class RestoreChecks
     {
         yield return other is not null
             ? new("RestoreNode", CheckStatus.Failed, $"{node.Name} has an unfinished {other.Purpose} with another target",
-                "wait for it, or run Complete-PgClusterRestore to cancel it and remove its server", Reason.LockHeld)
+                "wait for it, or run Complete-PgClusterRestore -SideServer to cancel it", Reason.LockHeld)
             : StanzaRule.VersionMismatch(survey, node.Name, node.Postgres?.ServerVersion) is { } mismatch
                 ? new("RestoreNode", CheckStatus.Failed, mismatch, "restore into a cluster with the same major version")
+            : order.IsInPlace
+                ? new("RestoreNode", CheckStatus.Warning,
+                    $"PostgreSQL on {node.Name} will be down during the restore, which overwrites its data",
+                    "if the restore is abandoned, a standby is reinitialized, but the only node of a cluster needs another restore")
             : new("RestoreNode", CheckStatus.Passed, $"{node.Name} restores the backup next to its data directory");
 
-        foreach (var range in survey.Ranges.Where(
-            r => order.Timeline is null && !r.IsCurrent && r.From <= order.Time && order.Time <= r.To))
+        if (survey.NewTablespace is { } location)
+        {
+            yield return new("RestoreTarget", CheckStatus.Warning, $"the tablespace in {location} is newer than the last backup",
+                "choose a target before its creation, because a later one is refused");
+        }
+
+        var others = survey.Ranges.Where(r => order.Timeline is null && !r.IsCurrent && r.From <= order.Time && order.Time <= r.To);
+        if (string.Join(", ", others.Select(range => range.Timeline)) is { Length: > 0 } timelines)
         {
             yield return new("RestoreTimeline", CheckStatus.Warning,
-                string.Create(CultureInfo.InvariantCulture,
-                    $"the abandoned timeline {range.Timeline} also covers this time, and may have other data"),
-                "specify that timeline to restore its data instead");
+                $"these abandoned timelines also cover this time, and have other data if they forked before it: {timelines}",
+                "specify a timeline to restore its data instead");
         }
     }
+
+    /// <summary>Whether the node can do what the request needs.</summary>
+    /// <param name="inspected">The side server with which the restore continues; null for none.</param>
+    public static IEnumerable<PreflightCheck> OfNode(
+        ClusterConfig config, ClusterView view, NodeObservation node, RestoreRequest request, RestoredServer? inspected)
+    {
+        var movesPrimary = !request.SideServer && (view.Leader?.Node ?? node.Name) != node.Name;
+        (string? Obstacle, string Remedy)[] conditions =
+        [
+            (request.InPlace ? RestoreRule.WhyNotInPlace(config, node.Name, view.LastLeader) : null,
+                "choose a standby that may become the primary; a suspended one must be resumed first"),
+            ((request.InPlace || movesPrimary) && view.Nodes.FirstOrDefault(n => n.Backup is { HasReplacedData: null }) is { } old
+                ? $"the agent of {old.Name} is too old for a restore in place or on a standby"
+                : null, "upgrade the agents"),
+            (movesPrimary && !CanLead(node) ? $"{node.Name} is not eligible: {node.CannotLead ?? "no_failover, or suspended"}" : null,
+                "choose another node"),
+            (view.Nodes.Any(n => n.Backup is { } other && other.IsReadOnly != node.Backup!.IsReadOnly)
+                ? "backup.read_only differs between the nodes"
+                : null, "give every node the same [backup] section"),
+            (!request.SideServer && inspected?.Timeline <= view.LastLeader?.Timeline
+                ? $"the side server on {node.Name} cannot replace the cluster, because a failover has happened since its recovery began"
+                : null, "run Complete-PgClusterRestore -SideServer, and restore again"),
+        ];
+        return conditions.Where(one => one.Obstacle is not null)
+            .Select(one => new PreflightCheck("RestoreNode", CheckStatus.Failed, one.Obstacle!, one.Remedy));
+    }
+
+    public static bool IsStopped(NodeObservation node) => node is { Node.Suspended: not null, Postgres.PostmasterPid: 0 };
+
+    public static bool CanLead(NodeObservation node) => node is { CannotLead: null, Node: { NoFailover: false, Suspended: null } };
+
+    public static PreflightCheck OfSchedule(ScheduledOperation scheduled) => new(
+        "RestoreSchedule", CheckStatus.Warning,
+        $"a {scheduled.Kind} is scheduled for {RestorableRanges.Text(scheduled.At)}, and a change of the primary invalidates the recovery",
+        "cancel it, or replace the cluster before that time");
 
     /// <summary>An agent of version 0.2.0 expires backups after each backup that it takes as the leader.</summary>
     public static PreflightCheck OfExpiry(ClusterView view) =>
@@ -40,12 +83,36 @@ internal static class RestoreChecks
     /// <summary>A restore discards acknowledged commits. Null when a certificate with these names may accept that.</summary>
     public static PreflightCheck? OfCaller(ClusterConfig config, IReadOnlyList<string>? names) =>
         names is null || CertificateRoles.MayLoseData(config, names) ? null : new(
-            "MayLoseData", CheckStatus.Failed, $"the certificate of '{names[0]}' is not allowed to replace the cluster's data",
+            "MayLoseData", CheckStatus.Failed, $"the certificate of '{names[0]}' is not allowed to discard data or backups",
             "use a cluster host's certificate, or one that is listed in tls.data_loss_operators", Reason.NotPermitted);
 
     public static IEnumerable<PreflightCheck> OfReplacement(ClusterView view, NodeObservation restorer, BackupSurvey survey)
     {
         yield return CommonChecks.LockFree(view);
+        foreach (var check in OfAgents(view))
+        {
+            yield return check;
+        }
+
+        if (view.Nodes.SelectMany(n => n.Postgres?.Slots ?? []).Where(s => s.Logical).Select(s => s.Name).Distinct().ToList() is
+            [_, ..] slots)
+        {
+            yield return new("RestoreSlots", CheckStatus.Warning,
+                $"these logical slots are lost, and their consumers keep the discarded changes: {FailoverSideEffects.Listed(slots)}",
+                "create the slots again, and resynchronize their consumers") { Objects = slots };
+        }
+
+        if (restorer.Backup?.IsReadOnly != true && restorer.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier)
+        {
+            yield return new("RestoreIdentity", CheckStatus.Warning,
+                $"the backup is of another database system ({survey.SystemIdentifier}), which will replace this one ({own})",
+                "verify that the original cluster no longer runs, because both would archive to the same stanza; "
+                    + "for a staging copy, set backup.read_only");
+        }
+    }
+
+    public static IEnumerable<PreflightCheck> OfAgents(ClusterView view)
+    {
         foreach (var node in view.Nodes.Where(n => n.Backup is null))
         {
             yield return node.Answers
@@ -64,11 +131,10 @@ internal static class RestoreChecks
                     "verify that no client uses that server; the node is reinitialized when its agent returns");
         }
 
-        if (restorer.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier)
+        foreach (var node in view.Nodes.Where(IsStopped))
         {
-            yield return new("RestoreIdentity", CheckStatus.Warning,
-                $"the backup is of another database system ({survey.SystemIdentifier}), which will replace this one ({own})",
-                "verify that the original cluster no longer runs, because both would archive to the same stanza");
+            yield return new("RestoreAgents", CheckStatus.Warning, $"{node.Name} is stopped, and gets the restored data when it is started",
+                $"run Start-PgClusterNode {node.Name} afterwards");
         }
     }
 }

@@ -19,6 +19,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     private RestorePlan? _details;
     private RestoreRecord? _record;
     private bool _hasStarted;
+    private bool _keepsSideServer;
 
     public RestorePlan Details => _details! with { Operation = Plan };
 
@@ -31,44 +32,25 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     /// <summary>The side server; null before the recovery has reached its target.</summary>
     public RestoredServer? Server { get; private set; }
 
+    /// <summary>
+    /// Shows the new warnings about the recovered data, and asks the question unless it is null. Without it, the restore continues.
+    /// </summary>
+    public Func<IReadOnlyList<PreflightCheck>, string?, Task<bool>>? Review { get; set; }
+
+    /// <summary>A sentence on what happens to the nodes, to follow another one; empty for an ordinary restore.</summary>
+    public string Effect { get; private set; } = "";
+
+    private RestorePlanner Planner => new(Cluster, request, Certificate);
+
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        var (order, target) = RestoreTargetText.Read(request, Guid.NewGuid().ToString("n"), Time.GetUtcNow(), zone);
-        var view = await Observer.ObserveAsync(cancellationToken);
-        var node = ClusterBackups.NodeOf(view);
-        var survey = await Peers.Backups(node.Name).SurveyAsync(cancellationToken);
-        var choice = BackupChoice.For(order, survey);
-
-        // A second call continues with the server that the first one left, so what was inspected is what replaces the cluster.
-        var running = await Peers.Backups(node.Name).GetRecoveryAsync(cancellationToken) is { } state
-            && state is { Progress: not null } or { Server: not null } && state.Order.Purpose != RecoveryPurposes.ScheduledTest
-                ? state
-                : null;
-        var continues = running is not null && running.Order with { Id = order.Id } == order;
-        var test = view.Store.HasQuorum ? (await BackupRecords.ReadAsync(Store, cancellationToken)).Test : null;
-        var assessed = view.Judged(OperationKinds.Restore,
-        [
-            .. request.SideServer ? [] : RestoreChecks.OfReplacement(view, node, survey).Prepend(CommonChecks.Quorum(view)),
-            .. !request.SideServer && RestoreChecks.OfCaller(Config, Certificate) is { } refusal ? [refusal] : (PreflightCheck[])[],
-            .. RestoreChecks.OfRecovery(node, order, survey, continues ? null : running?.Order),
-            RestoreChecks.OfExpiry(view),
-        ]) with { Node = node.Name, To = request.SideServer ? null : node.Name };
-        var server = continues ? running!.Server : null;
-        _details = new()
-        {
-            Node = node.Name,
-            Target = target,
-            Label = server?.Label ?? choice.Backup.Label,
-            Timeline = choice.Range.Timeline,
-            Bytes = choice.Bytes,
-            ExpectedSeconds = server is not null ? 0 : test is { Bytes: > 0 } ? test.RecoverySeconds * choice.Bytes / test.Bytes : null,
-            Discards = request.SideServer ? "nothing"
-                : node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier
-                    ? $"all current data of cluster {view.Cluster}"
-                : $"every commit after {(server is null ? target : $"{server.RecoveredLsn}, where the side server has stopped")}",
-            Operation = assessed,
-        };
-        return CreatePlan(assessed, () => AddSteps(view, continues ? running!.Order : order, continues));
+        var assessment = await Planner.AssessAsync(zone, cancellationToken);
+        _details = assessment.Plan;
+        Effect = request.SideServer ? ""
+            : assessment.Order.IsInPlace ? $". In place: {_details.Node} becomes the primary, and no node keeps its current data files"
+            : (_details.Operation.From ?? _details.Node) != _details.Node ? $". {_details.Node} becomes the primary"
+            : "";
+        return CreatePlan(_details.Operation, () => AddSteps(assessment));
     }
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -77,9 +59,9 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         return report with { Timeline = _record?.Timeline ?? report.Timeline };
     }
 
-    private void AddSteps(ClusterView view, RecoveryOrder order, bool continues)
+    private void AddSteps(RestoreAssessment assessment)
     {
-        var node = Details.Node;
+        var (node, view, order, continues) = (Details.Node, assessment.View, assessment.Order, assessment.Continues);
         var watch = new RecoveryWatch(Cluster, node, order.Id);
         Step("recover",
             continues
@@ -94,16 +76,23 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
                     + (Server.LastCommitAt is { } at ? $"; the last commit is of {RestorableRanges.Text(at)}" : "");
             },
             undo: continues ? default : ("remove the side server", _ => DiscardAsync(watch)));
+        Step("examine", "check the restored data, and show the time that was reached", [node], UnlimitedTimeout,
+            ct => ExamineAsync(assessment, ct));
         if (request.SideServer)
         {
             return;
         }
 
-        string[] standbys = [.. view.Nodes.Where(other => other.Answers && other.Name != node).Select(other => other.Name)];
+        string[] standbys = [.. view.Nodes.Where(n => n.Answers && n.Name != node && !RestoreChecks.IsStopped(n)).Select(n => n.Name)];
+        var copies = new StandbyCopies(Cluster, Plan.Id, order.IsInPlace ? [] : standbys);
+        Step("prepare", "copy the side server to the standbys that have the space, while the cluster still runs", copies.Nodes,
+            UnlimitedTimeout, ct => copies.TakeAsync(Server!, Progress, ct), ("remove the copies", _ => copies.DiscardAsync()));
         LockStep();
+        Step("recheck", "verify that the primary can still be stopped", null, CheckpointTimeout, RecheckAsync);
         Step("replace", "record in etcd that the side server replaces the cluster (all sessions are terminated)", [node],
             CheckpointTimeout, ct => ReplaceAsync(order.Id, ct), pointOfNoReturn: true);
-        Step("start", $"wait until {node} runs as the primary; its old data directory is kept", [node], UnlimitedTimeout, async ct =>
+        var kept = order.IsInPlace ? "the other nodes then delete their data" : "its old data directory is kept";
+        Step("start", $"wait until {node} runs as the primary; {kept}", [node], UnlimitedTimeout, async ct =>
         {
             var evidence = await WaitAsync([node], NodeRole.Primary, ct);
             _hasStarted = true;
@@ -114,11 +103,56 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             ct => _hasStarted ? WaitAsync(standbys, NodeRole.Standby, ct) : Task.FromResult("skipped, because there is no primary"));
     }
 
-    private static async Task<string> DiscardAsync(RecoveryWatch watch)
+    private async Task<string> ExamineAsync(RestoreAssessment assessment, CancellationToken cancellationToken)
+    {
+        var discards = assessment.Discards ?? RestorePlanner.Discarded(Server!, Time.GetUtcNow());
+        (_details, _keepsSideServer) = (_details! with { Label = Server!.Label, Discards = discards }, true);
+        var problems = Server.Checks.Select(Planner.Waived).Where(check => check.Status != CheckStatus.Passed).ToList();
+        if (problems.Find(check => check.Status == CheckStatus.Failed) is { } failed)
+        {
+            throw new PgClusterException(failed.Reason, $"{failed.Evidence}; the side server at {Server} is kept")
+            {
+                Remedy = failed.Remedy,
+            };
+        }
+
+        var reached = Server.ReachedAt is { } at ? RestorableRanges.Text(at) : Server.RecoveredLsn;
+        var result = $"the restored data is as of {reached}, and the restore discards {discards}";
+        var question = request.SideServer || assessment.IsInspected ? null : $"Replace cluster '{Plan.Cluster}' now: {result}{Effect}";
+        if (Review is { } review && !await review([.. problems.Except(Plan.Checks)], question).WaitAsync(cancellationToken))
+        {
+            var down = assessment.Order.IsInPlace ? $", and {Details.Node} stays down while it runs" : "";
+            throw new PgClusterException(Reason.Cancelled, $"the replacement was declined; the side server at {Server} is kept{down}")
+            {
+                Remedy = "repeat the command to continue, or run Complete-PgClusterRestore -SideServer to try another target",
+            };
+        }
+
+        // After a restore in place, the side server has the node's only data.
+        _keepsSideServer = assessment.Order.IsInPlace;
+        return string.Join("; ", problems.Select(check => check.Evidence).Prepend(result));
+    }
+
+    /// <summary>The plan may be hours old, and only its warning makes the operator verify that an unreachable primary is down.</summary>
+    private async Task<string> RecheckAsync(CancellationToken cancellationToken)
+    {
+        if (RestoreChecks.OfAgents(await Observer.ObserveAsync(cancellationToken)).Except(Plan.Checks)
+            .FirstOrDefault(check => check.Status == CheckStatus.Failed || check.Reason == Reason.OldPrimaryStillRunning) is { } changed)
+        {
+            _keepsSideServer = true;
+            throw new PgClusterException(Reason.PlanStale, changed.Evidence) { Remedy = $"{changed.Remedy}; then repeat the command" };
+        }
+
+        return "";
+    }
+
+    private async Task<string> DiscardAsync(RecoveryWatch watch)
     {
         try
         {
-            return await watch.DiscardAsync(null);
+            return _keepsSideServer || watch.HasLostContact
+                ? "the recovery is kept; the same command continues with it"
+                : await watch.DiscardAsync(null);
         }
         catch (PgClusterException e) when (e.Reason == Reason.AgentUnreachable)
         {

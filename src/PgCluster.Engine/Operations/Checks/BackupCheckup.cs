@@ -17,6 +17,11 @@ internal static class BackupCheckup
             return [];
         }
 
+        if (view.Nodes.Any(node => node.Backup?.IsReadOnly == true))
+        {
+            return [await OfReaderAsync(cluster, view, cancellationToken), .. OfNodes(view)];
+        }
+
         try
         {
             var records = await BackupRecords.ReadAsync(cluster.Store, cancellationToken);
@@ -35,6 +40,26 @@ internal static class BackupCheckup
         {
             return [new("BackupRepository", CheckStatus.Failed, $"the backups could not be checked: {e.Message}", "restore etcd first",
                 e.Reason)];
+        }
+    }
+
+    private static async Task<PreflightCheck> OfReaderAsync(ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
+    {
+        if (view.Nodes.FirstOrDefault(node => node.Backup is { IsReadOnly: null }) is { } writer)
+        {
+            return new("BackupRepository", CheckStatus.Failed, $"backup.read_only is set on some nodes, but not on {writer.Name}",
+                "give every node the same [backup] section");
+        }
+
+        using var limit = new TimeLimit(SurveyTimeout, cluster.Time, cancellationToken);
+        try
+        {
+            var count = (await cluster.Peers.Backups(ClusterBackups.NodeOf(view).Name).SurveyAsync(limit.Token)).Backups.Count;
+            return new("BackupRepository", CheckStatus.Passed, $"the cluster takes no backups, and can read {count} of another cluster");
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return new("BackupRepository", CheckStatus.Warning, $"the repository could not be read: {e.Message}", "check the access to it");
         }
     }
 
@@ -91,7 +116,7 @@ internal static class BackupCheckup
             if (node.Backup?.SideServerPort is { } port)
             {
                 yield return new("SideServer", CheckStatus.Warning, $"a restored server is running on {node.Name}, port {port}",
-                    "run Complete-PgClusterRestore when it is no longer needed");
+                    "run Complete-PgClusterRestore -SideServer when it is no longer needed");
             }
         }
     }

@@ -25,6 +25,8 @@ internal static class CertificateRoles
     private const string NodeAgent = "pgcluster.v1.NodeAgent/";
     private const string PoolerKeeper = "pgcluster.v1.PoolerKeeper/";
     private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
+    private const string ListWal = "pgcluster.v1.BackupAgent/ListWal";
+    private const string ReadWal = "pgcluster.v1.BackupAgent/ReadWal";
     private const string RenewGrant = "pgcluster.v1.LeaseGrantor/RenewGrant";
     private const string GetRevokedGrant = "pgcluster.v1.LeaseGrantor/GetRevokedGrant";
 
@@ -35,7 +37,7 @@ internal static class CertificateRoles
         "pgcluster.v1.BackupAgent/SurveyBackups", NodeAgent + "GetActivity", PoolerKeeper + "GetLinkedClients");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
-        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant);
+        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal);
 
     // These calls are not for readers, but are not logged: they change nothing, or are made several times a second.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
@@ -43,7 +45,8 @@ internal static class CertificateRoles
         NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
         "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
-        GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery");
+        GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery",
+        "pgcluster.v1.BackupAgent/SurveyRestore", ListWal, ReadWal);
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

@@ -23,7 +23,7 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
             throw Refusal(order, survey, isLatest ? ranges.LastOrDefault() : null);
         }
 
-        // The position of a restore point is unknown, so only the oldest backup is certain to precede it.
+        // The search for a restore point goes back as far as the oldest backup.
         var (chosenRange, chosen) = order.RestorePoint is null ? candidates[^1] : candidates[0];
         var next = order.Time is null
             ? null
@@ -35,7 +35,7 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
     private static bool Precedes(ClusterBackup backup, RecoveryOrder order) =>
         !(order.Time < backup.FinishedAt.AddSeconds(1)) && !(order.Lsn < Lsn.Parse(backup.StopLsn));
 
-    /// <summary>A running primary archives its current segment before the recovery begins. File times have whole seconds.</summary>
+    /// <summary>File times have whole seconds.</summary>
     private static bool Reaches(RestorableRange range, RecoveryOrder order, BackupSurvey survey) =>
         (survey.IsLive && range is { IsCurrent: true, MissingSegment: null })
         || (!(order.Time >= range.To.AddSeconds(1)) && !(order.Lsn >= Lsn.Parse(range.ToLsn)));

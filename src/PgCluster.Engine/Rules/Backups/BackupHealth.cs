@@ -29,6 +29,10 @@ internal static class BackupHealth
             Error = error,
             Gaps = survey.Gaps,
             Newest = newest,
+            NewestFull = newest is null
+                ? null
+                : survey.Backups.LastOrDefault(b => b.Type == BackupType.Full && restorable.Contains(b.Label)),
+            FreeBytes = survey.FreeBytes,
             FirstBackupAt = before?.FirstBackupAt ?? (newest is null ? null : now),
             Failure = newest?.StartedAt > before?.Failure?.At ? null : before?.Failure,
         };
@@ -54,8 +58,16 @@ internal static class BackupHealth
         foreach (var gap in status.Gaps ?? [])
         {
             yield return new("BackupWal", CheckStatus.Failed, gap,
-                "put the missing file back, or move the foreign one away; otherwise verify that a backup follows the gap, "
+                "put a missing file back, or move a foreign one away; otherwise verify that a backup follows, "
                     + "and keep the earlier backups, which still restore the time before it");
+        }
+
+        if (status is { FreeBytes: { } free, NewestFull.StoredBytes: var needed })
+        {
+            var evidence = $"the repository has {free >> 20} MiB free, and the last full backup used {needed >> 20} MiB";
+            yield return free < needed * 1.2
+                ? new("BackupSpace", CheckStatus.Warning, evidence, "enlarge the repository, or run Remove-PgBackup for the oldest backup")
+                : new("BackupSpace", CheckStatus.Passed, evidence);
         }
 
         yield return Age(config, status, now);

@@ -23,16 +23,18 @@ internal static class BackupSchedule
 
         // After a gap in the WAL, the present cannot be restored until there is a new backup.
         var range = survey.Ranges.LastOrDefault(one => one.IsCurrent);
-        var full = survey.Backups.LastOrDefault(backup => backup.Type == BackupType.Full);
+        var full = survey.Backups.LastOrDefault(backup => backup is { Type: BackupType.Full, RestorableUntil: not null });
         return range is null || IsDue(config, config.FullInterval, full?.StartedAt, now) ? BackupType.Full
-            : range.MissingSegment is not null || IsDue(config, config.IncrementalInterval, survey.Backups[^1].StartedAt, now)
+            : (range.MissingSegment ?? survey.NewTablespace) is not null
+                || IsDue(config, config.IncrementalInterval, survey.Backups[^1].StartedAt, now)
                 ? BackupType.Incremental
             : null;
     }
 
-    /// <summary>A failed test is repeated with the next backup.</summary>
+    /// <summary>A test waits for a full backup that is due, and for a restore. A failed test is repeated with the next backup.</summary>
     public static bool IsTestDue(BackupConfig config, BackupRecords records, DateTimeOffset now) =>
-        config.TestInterval > TimeSpan.Zero && records is { Status.Newest: { } newest, Request: null }
+        config.TestInterval > TimeSpan.Zero && records is { Status.Newest: { } newest, Request: null, Hold: null }
+        && !(records.Status is { Failure: null, NewestFull: { } full } && IsDue(config, config.FullInterval, full.StartedAt, now))
         && (IsDue(config, config.TestInterval, records.Test?.StartedAt, now)
             || (records.Test is { Passed: false } failed && failed.StartedAt < newest.FinishedAt && failed.Label != newest.Label));
 

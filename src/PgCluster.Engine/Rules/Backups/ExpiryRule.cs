@@ -22,21 +22,41 @@ internal static class ExpiryRule
         || (cluster?.Replaces is not null && survey.Backups.Count == 0);
 
     /// <summary>The number of the newest full backups to keep; null when nothing may expire.</summary>
-    public static int? FullBackupsToKeep(BackupConfig config, BackupCatalog catalog, ClusterRecord? cluster, RestoreRecord? restore)
+    public static int? FullBackupsToKeep(
+        BackupConfig config, BackupCatalog catalog, ClusterRecord? cluster, RestoreRecord? restore, DateTimeOffset now)
     {
         var (counted, extra) = (0, 0);
         foreach (var backup in catalog.Backups.Where(b => b.Type == BackupType.Full).Reverse().TakeWhile(_ => counted < config.KeepFull))
         {
             // Version 0.2.0 marked the backup after a restore only with the id of that restore.
-            var isExtra = catalog.ExtraBackups.Contains(backup.Label) || (restore is not null && backup.RequestId == restore.Id);
+            var isExtra = catalog.ExtraBackups.Concat(catalog.IncompleteBackups).Contains(backup.Label)
+                || (restore is not null && backup.RequestId == restore.Id);
             (counted, extra) = isExtra ? (counted, extra + 1) : (counted + 1, extra);
         }
 
         // The retention in an administrator's file cannot be extended, because it may be a time.
         return !StanzaRule.IsOwn(catalog.SystemIdentifier, cluster) || counted == 0 || (extra > 0 && config.ConfigFile.Length > 0)
             ? null
-            : config.KeepFull + extra;
+            : Math.Max(config.KeepFull + extra, NeededForWindow(config, catalog, now));
     }
+
+    /// <summary>The window needs a backup that ended before it, and from which the current timeline can be reached.</summary>
+    private static int NeededForWindow(BackupConfig config, BackupCatalog catalog, DateTimeOffset now)
+    {
+        var usable = RestorableRanges.Survey(catalog, null, null).Ranges.Where(r => r.IsCurrent).SelectMany(r => r.Backups).ToHashSet();
+        var fulls = catalog.Backups.Where(backup => backup.Type == BackupType.Full).ToList();
+        var first = fulls.FindLastIndex(backup => backup.FinishedAt < now.AddDays(-config.KeepDays) && usable.Contains(backup.Label));
+        return config.KeepDays == 0 ? 0 : first < 0 ? Math.Max(fulls.Count, catalog.FullBackupsOfAllSystems) : fulls.Count - first;
+    }
+
+    /// <summary>Why not even an operator may remove a backup now; null when no node that responds reads the repository.</summary>
+    public static string? FindReader(IEnumerable<RepositoryUser> nodes) => nodes.Select(node => node switch
+    {
+        { Backup: { Recovery: { } purpose, SideServerPort: null } } => $"{node.Name} runs a {purpose}",
+        { Backup.Percent: not null } => $"{node.Name} takes a backup",
+        { Job.Kind: JobKinds.BaseBackup } => $"{node.Name} is being reinitialized",
+        _ => null,
+    }).FirstOrDefault(cause => cause is not null);
 
     private static ExpiryHold? HoldOf(RepositoryUser node) => node switch
     {

@@ -29,6 +29,7 @@ internal static class RestorableRanges
         return new(catalog.SystemIdentifier, backups, ranges, gaps)
         {
             IsLive = live is not null, MajorVersion = catalog.MajorVersion, NewestTimeline = catalog.NewestTimeline,
+            HasNewRepository = catalog.HasNewRepository, FreeBytes = catalog.FreeBytes,
         };
     }
 
@@ -43,7 +44,7 @@ internal static class RestorableRanges
     private static IEnumerable<RestorableRange> Along(BackupCatalog catalog, TimelineHistory line, Lsn? archived)
     {
         var size = catalog.SegmentBytes;
-        var reaches = catalog.Backups.Where(backup => IsOn(line, backup))
+        var reaches = catalog.Backups.Where(backup => IsOn(line, backup) && !catalog.IncompleteBackups.Contains(backup.Label))
             .Select(backup => (Backup: backup, End: Walk(catalog, line, backup)))
             .Where(one => one.End.Missing * size >= Lsn.Parse(one.Backup.StopLsn).Value);
         foreach (var range in reaches.GroupBy(one => one.End, one => one.Backup))
@@ -53,16 +54,18 @@ internal static class RestorableRanges
             // After a failover, the new primary archives the rest of the old timeline late.
             var isGap = archived is { } position
                 ? (missing + 1) * size <= position.Value
-                : catalog.Wal.Any(run => run.First > missing && TimelineOf(line, run.First, size) == run.Timeline);
+                : catalog.Wal.Any(run => run.First > missing && line.TimelineOf(run.First, size) == run.Timeline);
             yield return new()
             {
                 Timeline = line.Timeline,
-                From = range.First().FinishedAt,
-                To = range.Select(backup => backup.FinishedAt).Append(last!.LastArchivedAt).Max(),
+
+                // pgBackRest truncates the end of a backup to whole seconds.
+                From = range.First().FinishedAt.AddSeconds(1),
+                To = range.Select(backup => backup.FinishedAt.AddSeconds(1)).Append(last!.LastArchivedAt).Max(),
                 FromLsn = range.First().StopLsn,
                 ToLsn = new Lsn(missing * size).ToString(),
                 LastSegment = WalSegment.Name(last.Timeline, missing - 1, size),
-                MissingSegment = isGap ? WalSegment.Name(TimelineOf(line, missing, size), missing, size) : null,
+                MissingSegment = isGap ? line.SegmentName(missing, size) : null,
                 Backups = [.. range.Select(backup => backup.Label)],
             };
         }
@@ -71,15 +74,12 @@ internal static class RestorableRanges
     private static bool IsOn(TimelineHistory line, ClusterBackup backup) =>
         line.TimelineBefore(Lsn.Parse(backup.StopLsn)) == backup.Timeline;
 
-    /// <summary>At a timeline switch, only the newer timeline has the complete segment.</summary>
-    private static int TimelineOf(TimelineHistory line, ulong segment, ulong size) => line.TimelineBefore(new Lsn((segment + 1) * size));
-
     /// <summary>The first segment that a recovery of the backup does not find, and the run that precedes it.</summary>
     private static (ulong Missing, WalRun? Last) Walk(BackupCatalog catalog, TimelineHistory line, ClusterBackup backup)
     {
         var size = catalog.SegmentBytes;
         var (next, last) = (Lsn.Parse(backup.StartLsn).Value / size, default(WalRun));
-        while (catalog.Wal.FirstOrDefault(r => r.First <= next && next <= r.Last && r.Timeline == TimelineOf(line, next, size)) is { } run)
+        while (catalog.Wal.FirstOrDefault(r => r.First <= next && next <= r.Last && r.Timeline == line.TimelineOf(next, size)) is { } run)
         {
             var fork = line.Switches.FirstOrDefault(ended => ended.Timeline == run.Timeline)?.Lsn.Value / size;
             (next, last) = (Math.Min(run.Last + 1, fork ?? ulong.MaxValue), run);
@@ -100,7 +100,9 @@ internal static class RestorableRanges
         foreach (var backup in catalog.Backups.Where(b => IsOn(current, b) && !own.Exists(range => range.Backups.Contains(b.Label))))
         {
             yield return $"backup {backup.Label} of {Text(backup.FinishedAt)} cannot be restored, "
-                + "because its WAL is missing from the archive";
+                + (catalog.IncompleteBackups.Contains(backup.Label)
+                    ? "because its files are missing from the repository"
+                    : "because its WAL is missing from the archive");
         }
     }
 
@@ -109,8 +111,9 @@ internal static class RestorableRanges
         foreach (var history in catalog.Histories.Where(h => h.Switches.Count > 0))
         {
             var isOwn = current.Switches.Any(ended => ended.Timeline == history.Timeline) || history.Timeline == current.Timeline;
-            if (history.Timeline > current.Timeline
-                || (isOwn && !history.Switches.SequenceEqual(current.Switches.Take(history.Switches.Count))))
+            var end = current.Switches.FirstOrDefault(ended => ended.Timeline == history.Timeline)?.Lsn;
+            var shared = history.Switches.Select(ended => end < ended.Lsn ? ended with { Lsn = end.Value } : ended);
+            if (history.Timeline > current.Timeline || (isOwn && !shared.SequenceEqual(current.Switches.Take(history.Switches.Count))))
             {
                 var fork = history.ForkFrom(current)?.Lsn ?? history.Switches[^1].Lsn;
                 yield return $"the archive has {TimelineHistory.FileName(history.Timeline)} of another server, "

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
@@ -20,18 +21,24 @@ internal static class RestoreRule
 
         var isPending = restore.IsPending(s.LastLeader);
         var installs = isPending && restore.Node == s.Self;
+        var isOfAnotherSystem = s.Server.SystemIdentifier != restore.SystemIdentifier;
 
-        // A swap of directories that was cut short leaves no readable data directory.
-        if (s.IsReplaced || (isPending && s.Server.SystemIdentifier is null))
+        // A swap of directories that was cut short leaves no readable data directory. A damaged pg_control looks foreign.
+        // Another leader must stop before the installation, which collects the end of its WAL.
+        if (s.IsReplaced || (isPending && s.Server.SystemIdentifier is null) || (installs && (s.Server.HalfRewound || isOfAnotherSystem)))
         {
             return s.Server.PostmasterPid != 0 || s.HoldsLease ? NodeAction.StopReplaced
-                : installs ? NodeAction.InstallRestore
+                : installs ? (s.Leader is null || s.Leader.Node == s.Self ? NodeAction.InstallRestore : NodeAction.None)
                 : !isPending && s.LeaderIsPrimary && !s.OperationRuns ? NodeAction.Rejoin
                 : NodeAction.None;
         }
 
         return installs && s is { IsForeign: false, Server: { PostmasterPid: 0, Role: NodeRole.Primary } } ? NodeAction.LeadAgain : null;
     }
+
+    /// <summary>The primary keeps its data until the restored data has been examined, unless it is the only node.</summary>
+    public static string? WhyNotInPlace(ClusterConfig config, string node, LastLeader? last) =>
+        last?.Node == node && config.Nodes.Count > 1 ? $"{node} has the primary's data, which a restore in place would overwrite" : null;
 
     /// <summary>pg_rewind would need all WAL since the restore's target, which a standby rarely still has.</summary>
     public static RejoinPlan Reinitialize(RejoinSituation situation, RejoinOptions options)

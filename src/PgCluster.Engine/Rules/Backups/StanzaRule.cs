@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
@@ -8,6 +9,13 @@ internal static class StanzaRule
 {
     public static bool IsOwn(string? stanzaIdentifier, ClusterRecord? cluster) =>
         cluster is not null && cluster.SystemIdentifier == stanzaIdentifier;
+
+    /// <summary>A staging copy has the original's system identifier, so only its restore shows that the stanza is not its own.</summary>
+    public static bool IsOnlyRead(ClusterConfig config, RestoreRecord? restore) =>
+        config.Backup.ReadOnly || (restore?.CopyOf is { } source && source == AddressOf(config));
+
+    public static string AddressOf(ClusterConfig config) =>
+        $"{(config.Backup.Stanza.Length > 0 ? config.Backup.Stanza : config.Name)} in {config.Backup.Repository}{config.Backup.ConfigFile}";
 
     /// <summary>True when an operator has replaced the stanza's database system with this one, which has a later major version.</summary>
     public static bool MayUpgrade(BackupSurvey stanza, ClusterRecord? cluster, PostgresStatus server) =>

@@ -108,6 +108,11 @@ internal static class RejoinRule
     /// <summary>Whether the node's WAL is in the way: what would have to be done if everything were allowed and possible.</summary>
     private static RejoinPlan Compare(RejoinNode node, RejoinUpstream upstream)
     {
+        if (node.IsEmptied)
+        {
+            return new RejoinPlan(RejoinMethod.Clone, "a restore in place has taken its relation files");
+        }
+
         if (node.HalfRewound)
         {
             // Its control file and WAL are now partly the upstream's, so they no longer show what the node had.

@@ -12,6 +12,21 @@ internal sealed record BackupCatalog(string? SystemIdentifier)
     /// <summary>The labels of the backups that do not count toward backup.keep_full.</summary>
     public IReadOnlyList<string> ExtraBackups { get; init; } = [];
 
+    /// <summary>The labels of the backups that lack their files, or those of an earlier backup on which they depend.</summary>
+    public IReadOnlyList<string> IncompleteBackups { get; init; } = [];
+
+    /// <summary>pgBackRest's numbers of the stanza's repositories. The catalog describes the first.</summary>
+    public IReadOnlyList<int> Repositories { get; init; } = [1];
+
+    /// <summary>True when a further repository does not have the stanza yet.</summary>
+    public bool HasNewRepository { get; init; }
+
+    /// <summary>Includes the backups from before a major upgrade.</summary>
+    public int FullBackupsOfAllSystems { get; init; }
+
+    /// <summary>Null unless the repository is a directory.</summary>
+    public long? FreeBytes { get; init; }
+
     /// <summary>wal_segment_size.</summary>
     public ulong SegmentBytes { get; init; } = 16 << 20;
 
@@ -24,6 +39,16 @@ internal sealed record BackupCatalog(string? SystemIdentifier)
     public int NewestTimeline => Histories.Select(h => h.Timeline).Concat(Wal.Select(run => run.Timeline)).DefaultIfEmpty(1).Max();
 }
 
+/// <summary>How much of a repository is read.</summary>
+internal enum CatalogDepth
+{
+    Backups,
+
+    /// <summary>Also the timeline histories, and the WAL since the newest backup.</summary>
+    RecentWal,
+    AllWal,
+}
+
 /// <summary>Consecutive archived segments of one timeline.</summary>
 /// <param name="LastArchivedAt">When the segment <paramref name="Last"/> was archived.</param>
 internal sealed record WalRun(int Timeline, ulong First, ulong Last, DateTimeOffset LastArchivedAt);
@@ -32,10 +57,22 @@ internal sealed record WalRun(int Timeline, ulong First, ulong Last, DateTimeOff
 internal sealed record BackupSurvey(
     string? SystemIdentifier, IReadOnlyList<ClusterBackup> Backups, IReadOnlyList<RestorableRange> Ranges, IReadOnlyList<string> Gaps)
 {
-    /// <summary>True when the agent's server is the primary that writes to this repository.</summary>
+    /// <summary>True when a recovery can get the primary's WAL to its end, so that it reaches any past time.</summary>
     public bool IsLive { get; init; }
 
     public int MajorVersion { get; init; }
 
     public int NewestTimeline { get; init; }
+
+    /// <inheritdoc cref="BackupCatalog.HasNewRepository"/>
+    public bool HasNewRepository { get; init; }
+
+    /// <inheritdoc cref="BackupCatalog.FreeBytes"/>
+    public long? FreeBytes { get; init; }
+
+    /// <summary>The location of a tablespace that was created after the newest backup; null when there is none.</summary>
+    public string? NewTablespace { get; init; }
+
+    /// <summary>The agent's checks for the plan of a restore; null in any other survey.</summary>
+    public IReadOnlyList<PreflightCheck>? Checks { get; init; }
 }

@@ -13,6 +13,12 @@ internal sealed record BackupStatus(DateTimeOffset SurveyedAt)
     /// <summary>The newest backup that can be restored; null when there is none.</summary>
     public ClusterBackup? Newest { get; init; }
 
+    /// <summary>The newest full backup that can be restored; null when there is none, and from 0.2.0.</summary>
+    public ClusterBackup? NewestFull { get; init; }
+
+    /// <inheritdoc cref="BackupCatalog.FreeBytes"/>
+    public long? FreeBytes { get; init; }
+
     /// <summary>When a backup was first seen. From then on, a missing stanza means a missing mount or a lost repository.</summary>
     public DateTimeOffset? FirstBackupAt { get; init; }
 
@@ -71,4 +77,7 @@ internal sealed record NodeBackupState
 
     /// <summary>Why this node's last removal of expired backups failed; null when it succeeded.</summary>
     public string? ExpiryError { get; init; }
+
+    /// <summary>True with backup.read_only.</summary>
+    public bool? IsReadOnly { get; init; }
 }

@@ -15,6 +15,9 @@ internal static class RecoveryPurposes
     public const string ScheduledTest = "scheduled test";
 
     public const string LostWrites = "search for lost writes";
+
+    /// <summary>A base backup of another node's side server. The order has the id of the restore.</summary>
+    public const string StandbyCopy = "copy of a side server";
 }
 
 /// <summary>Asks an agent to restore a backup into a temporary server. Without a target, all archived WAL is replayed.</summary>
@@ -32,6 +35,15 @@ internal sealed record RecoveryOrder(string Id, string Purpose)
 
     /// <summary>Null for the newest backup before the target.</summary>
     public string? Label { get; init; }
+
+    /// <summary>True to stop the node's own server, and to restore over its files.</summary>
+    public bool IsInPlace { get; init; }
+
+    /// <summary>See <see cref="LossEvent.Timeline"/>.</summary>
+    public int? LossTimeline { get; init; }
+
+    /// <summary>The side server to copy.</summary>
+    public RestoredServer? Source { get; init; }
 }
 
 /// <summary>The recovery that an agent runs, or ran last. An agent runs one at a time.</summary>
@@ -48,6 +60,9 @@ internal sealed record RecoveryState(RecoveryOrder Order, string? Progress)
     public RestoredServer? Server { get; init; }
 
     public BackupTestResult? Test { get; init; }
+
+    /// <summary>True while it prevents another recovery on its node.</summary>
+    internal bool IsUnfinished => (Progress is not null || Server is not null) && Order.Purpose != RecoveryPurposes.ScheduledTest;
 }
 
 /// <summary>What the next agent process needs to adopt a running temporary server.</summary>
@@ -65,6 +80,18 @@ internal sealed record SideServerRecord(RestoredServer Server, string Home, IRea
 /// <param name="ReplacedIdentifier">The system identifier of the replaced data. It differs after a restore into a new cluster.</param>
 internal sealed record RestoreRecord(string Id, string Node, int Timeline, string SystemIdentifier, string ReplacedIdentifier)
 {
+    /// <summary>The timeline of the replaced data; null when it is of another system, and from 0.2.0.</summary>
+    public int? ReplacedTimeline { get; init; }
+
+    /// <summary>The stanza of another cluster from which a staging copy was filled; null for any other restore.</summary>
+    public string? CopyOf { get; init; }
+
+    /// <summary>True when another node was the leader, so that the operator has not declared it to be down.</summary>
+    public bool? HadLeader { get; init; }
+
+    /// <summary>True when every node deletes its replaced relation files before it is reinitialized.</summary>
+    public bool? IsInPlace { get; init; }
+
     /// <summary>True when the server has data from before the restore. It must not run, vote or become the leader.</summary>
     public bool Replaces(PostgresStatus server) => server.SystemIdentifier == SystemIdentifier
         ? server.Timeline > 0 && server.Timeline < Timeline

@@ -60,6 +60,9 @@ internal sealed record RejoinNode
 
     /// <summary>An earlier rewind of this directory did not come to its end: it must not be started as it is.</summary>
     public bool HalfRewound { get; init; }
+
+    /// <summary>True when a restore in place has taken its relation files.</summary>
+    public bool IsEmptied { get; init; }
 }
 
 /// <summary>What is known of the server to stream from.</summary>

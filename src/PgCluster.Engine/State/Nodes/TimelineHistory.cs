@@ -31,11 +31,28 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
                     : throw new FormatException($"invalid line in a timeline history file: '{line}'"));
         }
 
+        // A recovery that stops before its target timeline begins still lists that timeline, after its ancestors' original ends.
+        for (var i = switches.Count - 2; i >= 0; i--)
+        {
+            switches[i] = switches[i + 1].Lsn < switches[i].Lsn ? switches[i] with { Lsn = switches[i + 1].Lsn } : switches[i];
+        }
+
         return new TimelineHistory(timeline, switches);
     }
 
     /// <summary>The timeline that the byte before <paramref name="end"/> was written on.</summary>
     public int TimelineBefore(Lsn end) => Switches.FirstOrDefault(ended => end <= ended.Lsn)?.Timeline ?? Timeline;
+
+    /// <summary>The timeline that has a complete segment. At a timeline switch, that is the newer one.</summary>
+    public int TimelineOf(ulong segment, ulong segmentBytes) => TimelineBefore(new Lsn((segment + 1) * segmentBytes));
+
+    public string SegmentName(ulong segment, ulong segmentBytes) =>
+        WalSegment.Name(TimelineOf(segment, segmentBytes), segment, segmentBytes);
+
+    /// <summary>The history of this timeline or an ancestor; null for any other timeline.</summary>
+    public TimelineHistory? UpTo(int timeline) => timeline == Timeline || Switches.Any(ended => ended.Timeline == timeline)
+        ? new(timeline, [.. Switches.TakeWhile(ended => ended.Timeline != timeline)])
+        : null;
 
     /// <summary>Where a timeline of this line begins.</summary>
     public Lsn BeginOf(int timeline)

@@ -1,0 +1,117 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Text.Json;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>
+/// Lists the archived WAL. The archive has one directory for each 4 GB of a timeline. A complete directory gets no more files, so it is
+/// remembered, and each read verifies only a few of them in turn.
+/// </summary>
+internal sealed class ArchiveListing(PgBackRest engine)
+{
+    private const int VerifiedPerRead = 8;
+
+    // An empty segment that bzip2 has compressed is larger.
+    private const int SmallestFile = 64;
+
+    private readonly ConcurrentDictionary<string, (WalRun Run, long Turn)> _complete = new();
+    private readonly ConcurrentDictionary<(string Archive, RepositoryFile File), TimelineHistory> _histories = new();
+    private long _turn;
+
+    /// <param name="from">Earlier directories are not read.</param>
+    internal async Task<BackupCatalog> AddToAsync(BackupCatalog catalog, string archive, Lsn from, CancellationToken cancellationToken)
+    {
+        var (size, entries) = (catalog.SegmentBytes, await ListAsync(archive, cancellationToken));
+        string[] directories =
+        [
+            .. entries.Where(entry => (WalSegment.Parse(entry.Name + "00000000", size)?.Number * size) >> 32 >= from.Value >> 32)
+                .Select(entry => $"{archive}/{entry.Name}"),
+        ];
+        var known = _complete.ToArray().IntersectBy(directories, one => one.Key).OrderBy(one => one.Value.Turn).Skip(VerifiedPerRead)
+            .ToDictionary(one => one.Key, one => one.Value.Run);
+        List<WalRun> runs = [.. known.Values];
+        foreach (var batch in directories.Except(known.Keys).Chunk(engine.Config.Processes * 2))
+        {
+            runs.AddRange((await Task.WhenAll(batch.Select(one => ReadDirectoryAsync(one, size, cancellationToken)))).SelectMany(r => r));
+        }
+
+        List<TimelineHistory> histories = [];
+        foreach (var file in entries)
+        {
+            if (file.Name.Split('.') is [{ Length: 8 } digits, "history"] && int.TryParse(digits, NumberStyles.HexNumber, null, out var id))
+            {
+                histories.Add(_histories[(archive, file)] =
+                    _histories.GetValueOrDefault((archive, file)) ?? await ReadHistoryAsync(archive, id, cancellationToken));
+            }
+        }
+
+        return catalog with { Wal = Merge(runs), Histories = histories };
+    }
+
+    internal async Task<List<RepositoryFile>> ListAsync(string path, CancellationToken cancellationToken)
+    {
+        using var json = JsonDocument.Parse(await engine.QueryAsync(["repo-ls", path, "--sort=asc", "--output=json"], cancellationToken));
+        return [.. json.RootElement.EnumerateObject().Select(one => new RepositoryFile(one.Name, Get(one, "size"), Get(one, "time")))];
+
+        static long Get(JsonProperty entry, string name) => entry.Value.TryGetProperty(name, out var value) ? value.GetInt64() : 0;
+    }
+
+    private static List<WalRun> Merge(IEnumerable<WalRun> runs)
+    {
+        List<WalRun> merged = [];
+        foreach (var run in runs.OrderBy(run => (run.Timeline, run.First)))
+        {
+            if (merged is [.., var last] && last.Timeline == run.Timeline && run.First == last.Last + 1)
+            {
+                merged[^1] = run with { First = last.First };
+            }
+            else
+            {
+                merged.Add(run);
+            }
+        }
+
+        return merged;
+    }
+
+    /// <summary>A truncated segment does not count. Nor does one with two checksums, which pgBackRest refuses to return.</summary>
+    private async Task<List<WalRun>> ReadDirectoryAsync(string directory, ulong size, CancellationToken cancellationToken)
+    {
+        var runs = Merge(
+            from file in await ListAsync(directory, cancellationToken)
+            where !file.Name.EndsWith(".tmp", StringComparison.Ordinal)
+            group file by WalSegment.Parse(file.Name.Split('-')[0], size) into files
+            where files.Key is not null && files.DistinctBy(file => file.Name.Split('.')[0]).Count() == 1
+                && files.All(file => file.Bytes >= (Path.HasExtension(file.Name) ? SmallestFile : (long)size))
+            let segment = files.Key!.Value
+            select new WalRun(segment.Timeline, segment.Number, segment.Number, DateTimeOffset.FromUnixTimeSeconds(files.First().Time)));
+        if (runs is [var run] && (run.Last - run.First + 1) * size == 1UL << 32)
+        {
+            _complete[directory] = (run, Interlocked.Increment(ref _turn));
+        }
+        else
+        {
+            _complete.TryRemove(directory, out _);
+        }
+
+        return runs;
+    }
+
+    private async Task<TimelineHistory> ReadHistoryAsync(string archive, int timeline, CancellationToken cancellationToken)
+    {
+        var name = TimelineHistory.FileName(timeline);
+        try
+        {
+            return TimelineHistory.Parse(timeline, await engine.QueryAsync(["repo-get", $"{archive}/{name}"], cancellationToken));
+        }
+        catch (FormatException e)
+        {
+            throw new PgClusterException(Reason.BackupFailed, $"the archived file {name} is damaged", e);
+        }
+    }
+}
+
+/// <param name="Time">In seconds since 1970.</param>
+internal sealed record RepositoryFile(string Name, long Bytes, long Time);

@@ -1,0 +1,32 @@
+using PgCluster.Adapters.Postgres;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Limits a backup's wait for its WAL by the progress of the archiver, because a backlog may take hours.</summary>
+internal sealed class ArchiveWait(ServerInstance server)
+{
+    /// <summary>The longest wait that pgBackRest allows.</summary>
+    internal const string Option = "--archive-timeout=86400";
+
+    private static readonly TimeSpan StallLimit = TimeSpan.FromMinutes(1);
+
+    private volatile IReadOnlyList<string>? _awaited;
+
+    /// <summary>Takes a line of the backup's log.</summary>
+    internal void Observe(string line) =>
+        _awaited = line.Contains("check archive for", StringComparison.Ordinal) ? ArchiveQueue.Waiting(server.Options.DataDirectory) : null;
+
+    /// <summary>Returns when the backup waits for the archive, and no awaited file has been archived for a while.</summary>
+    internal async Task UntilStalledAsync(CancellationToken cancellationToken)
+    {
+        var (left, since) = (default(int?), server.Time.GetTimestamp());
+
+        // With nothing left, the backup is either listing the data directory, or archive_command has put the files elsewhere.
+        while (left is null || server.Time.GetElapsedTime(since) < StallLimit * (left == 0 ? 30 : 1))
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1), server.Time, cancellationToken);
+            var now = _awaited?.Intersect(ArchiveQueue.Waiting(server.Options.DataDirectory)).Count();
+            (left, since) = (now, now == left ? since : server.Time.GetTimestamp());
+        }
+    }
+}

@@ -1,0 +1,47 @@
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Numerics;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>
+/// pgBackRest selects the archive by the system identifier in a pg_control. Before a backup is restored, the node has only its own, which
+/// may be damaged or of another system. This class writes a pg_control that serves only for that selection.
+/// </summary>
+internal static class ControlStandIn
+{
+    private const string ControlPath = "global/pg_control";
+
+    internal static async Task WriteAsync(ServerInstance server, string directory, string system, CancellationToken cancellationToken)
+    {
+        var (file, own) = (Path.Combine(directory, ControlPath), server.InData(ControlPath));
+        if (File.Exists(file))
+        {
+            return;
+        }
+
+        var bytes = File.Exists(own) ? await File.ReadAllBytesAsync(own, cancellationToken) : [];
+        if (FindChecksum(bytes) == 0)
+        {
+            await using var empty = new TemporaryServer(server, "control", null);
+            await ProgramRunner.RunCheckedAsync(
+                empty.Command("initdb", ["--no-sync", empty.DataDirectory]), Reason.RestoreFailed, TimeSpan.FromMinutes(5), server.Time,
+                cancellationToken);
+            bytes = await File.ReadAllBytesAsync(Path.Combine(empty.DataDirectory, ControlPath), cancellationToken);
+        }
+
+        var offset = FindChecksum(bytes);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, ulong.Parse(system, CultureInfo.InvariantCulture));
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(offset), Checksum(bytes, offset));
+        PrivateDirectory.Create(Path.GetDirectoryName(file)!, server.Owner);
+        DurableFile.Write(file, bytes, ServerInstance.PrivateFile, server.Owner);
+    }
+
+    /// <summary>The offset of the checksum, which depends on the version and is below 512; 0 for a damaged file.</summary>
+    private static int FindChecksum(byte[] bytes) => bytes.Length < 512 ? 0 : Enumerable.Range(1, 127).Select(word => word * sizeof(uint))
+        .FirstOrDefault(offset => Checksum(bytes, offset) == BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(offset)));
+
+    private static uint Checksum(byte[] bytes, int length) => ~bytes.Take(length).Aggregate(uint.MaxValue, BitOperations.Crc32C);
+}

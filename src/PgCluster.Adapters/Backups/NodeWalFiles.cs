@@ -1,0 +1,93 @@
+using System.Globalization;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>The WAL in the node's pg_wal, and in the data directories that restores have replaced.</summary>
+internal sealed class NodeWalFiles(ServerInstance server, PgBackRest engine) : INodeWal
+{
+    private const int ChunkBytes = 1 << 20;
+
+    private readonly RestorePlaces _places = new(server);
+
+    private string Own => server.InData(BackupLocation.Wal);
+
+    public IReadOnlyList<WalSource> List() => Guarded(() => Directories().SelectMany(Describe).ToList());
+
+    public ReadOnlyMemory<byte> Read(string directory, string name, int offset) => Guarded(() =>
+    {
+        if (!Directories().Contains(directory) || offset < 0 || !IsWalFile(name))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"{directory}/{name} is not a WAL file of {server.Options.NodeName}");
+        }
+
+        using var rights = FileSystemIdentity.Of(server.Owner);
+        using var file = File.OpenHandle(Path.Combine(directory, name), share: FileShare.ReadWrite | FileShare.Delete);
+        var chunk = new byte[ChunkBytes];
+        return chunk.AsMemory(0, RandomAccess.Read(file, chunk, offset));
+    });
+
+    public void Collect(string name, byte[] content) => Guarded(() =>
+    {
+        PrivateDirectory.Create(_places.Data.Work, server.Owner);
+        PrivateDirectory.Create(_places.CollectedWal, server.Owner);
+        var file = DiskReserve.FindShortage(_places.CollectedWal) is { } shortage
+            ? throw new IOException(shortage)
+            : Path.Combine(_places.CollectedWal, name);
+        DurableFile.Write(file, content, ServerInstance.PrivateFile, server.Owner);
+        return file;
+    });
+
+    public Task ArchiveAsync(string directory, string name, CancellationToken cancellationToken) =>
+        engine.PushAsync(Path.Combine(directory, name), cancellationToken);
+
+    private static bool IsWalFile(string name) =>
+        name.Split('.') is [{ Length: 24 }] or [{ Length: 8 }, "history"] && name.Split('.')[0].All(char.IsAsciiHexDigitUpper);
+
+    private IEnumerable<string> Directories() => _places.FindReplaced()
+        .SelectMany(old => new[] { Path.Combine(old, BackupLocation.Wal), Path.Combine(old, RestorePlaces.CollectedWalName) })
+        .Prepend(Own).Where(Directory.Exists);
+
+    /// <summary>One source for each run of consecutive segments on the history of the directory's newest timeline.</summary>
+    private IEnumerable<WalSource> Describe(string directory)
+    {
+        var headers = Directory.GetFiles(directory, new string('?', 24)).Select(SegmentHeader.Read).OfType<SegmentHeader>().ToList();
+        if (headers.MaxBy(header => header.Timeline) is not { } newest)
+        {
+            yield break;
+        }
+
+        var (history, size) = (LocalWal.ReadHistory(directory, newest.Timeline), (ulong)newest.SegmentBytes);
+        using var reader = new WalReader(directory, history, newest.SegmentBytes, newest.PageBytes);
+        var numbers = headers.Where(h => h.SystemIdentifier == newest.SystemIdentifier && h.Timeline == history.TimelineOf(h.Number, size))
+            .Select(header => header.Number).Order();
+        foreach (var run in numbers.Index().GroupBy(one => one.Item - (ulong)one.Index, one => one.Item))
+        {
+            var end = run.Reverse().Select(number => reader.FindFirstRecord(number) is { } first ? reader.FindEnd(first) : null)
+                .FirstOrDefault(found => found is not null);
+            if (end is not null)
+            {
+                var span = new WalSpan(
+                    newest.SystemIdentifier.ToString(CultureInfo.InvariantCulture), history, size, new(run.First() * size), end.Value);
+                yield return new(
+                    server.Options.NodeName, directory, directory != Own, span,
+                    File.GetLastWriteTimeUtc(Path.Combine(directory, history.SegmentName(span.LastSegment, size))));
+            }
+        }
+    }
+
+    private T Guarded<T>(Func<T> access)
+    {
+        try
+        {
+            return access();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            throw new PgClusterException(Reason.RestoreFailed, $"could not access the WAL on {server.Options.NodeName}: {e.Message}", e);
+        }
+    }
+}

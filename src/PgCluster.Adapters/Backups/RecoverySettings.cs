@@ -1,0 +1,75 @@
+using System.Globalization;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>
+/// The configuration of a recovery. It begins with the node's own, because the data may need its libraries and limits, and because a
+/// setting such as track_commit_timestamp deletes data when it is off. Everything that acts outside the server is then disabled.
+/// </summary>
+internal sealed class RecoverySettings(ServerInstance server, RecoveryTarget target, bool pauses)
+{
+    private const int PagesPerMegabyte = 128;
+
+    private static readonly string[] Cleared =
+    [
+        "archive_command", "archive_cleanup_command", "primary_conninfo", "primary_slot_name",
+        "recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid",
+    ];
+
+    /// <param name="limits">The limits in pg_control, such as max_connections.</param>
+    internal async Task<string> RenderAsync(
+        string restoreCommand, IReadOnlyDictionary<string, long> limits, CancellationToken cancellationToken)
+    {
+        // The node's own server keeps its memory.
+        var buffers = Math.Min(await ReadAsync("shared_buffers"), HostMemory.ReadMegabytes()["MemTotal"] / 16 * PagesPerMegabyte);
+        List<(string Name, string Value)> settings =
+        [
+            ("include", server.MainConfigFile), ("include_if_exists", server.InData(ServerSettings.FileName)),
+            ("shared_buffers", Text(buffers)), ("huge_pages", "off"), ("pg_prewarm.autoprewarm", "off"), ("wal_keep_size", "0"),
+            ("log_min_messages", "warning"), ("log_statement", "none"), ("log_min_duration_statement", "-1"), ("log_timezone", "UTC"),
+            .. limits.Where(_ => pauses).Select(limit => (limit.Key, Text(limit.Value))),
+
+            // Without hot standby, this is the only limit that the replay needs.
+            ("max_prepared_transactions",
+                Text(Math.Max(await ReadAsync("max_prepared_transactions"), limits.GetValueOrDefault("max_prepared_transactions")))),
+            .. BackupOptions.Split(server.Options.Backup?.RecoverySettings ?? []),
+            .. Isolation(), ("restore_command", restoreCommand), .. Target(),
+        ];
+        return string.Concat(settings.Select(setting => PostgresAutoConf.Line(setting.Name, setting.Value) + "\n"));
+
+        async Task<long> ReadAsync(string name) =>
+            ConfigurationQuery.Number(await server.Tools().ReadSettingAsync(name, server.ConfigArguments, cancellationToken));
+    }
+
+    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    private IEnumerable<(string, string)> Isolation()
+    {
+        var major = PostgresBinaries.ReadMajor(server.Options.DataDirectory);
+        return
+        [
+            .. Cleared.Select(name => (name, "")), ("ssl", "off"), ("autovacuum", "off"), ("max_logical_replication_workers", "0"),
+            ("cluster_name", "temporary"), ("recovery_min_apply_delay", "0"), ("hot_standby", pauses ? "on" : "off"),
+            .. If(major >= 15, "archive_library", ""), .. If(major >= 17, "event_triggers", "off"),
+
+            // Background workers run the users' jobs once the recovery has ended. A hot standby needs their slots, so it must never end
+            // its recovery, which PostgreSQL does without a pause if it has no snapshot yet.
+            .. If(!pauses, "max_worker_processes", "0"), ("recovery_end_command", pauses ? RecoveryServer.RefusePromotion : ""),
+        ];
+
+        static (string, string)[] If(bool applies, string name, string value) => applies ? [(name, value)] : [];
+    }
+
+    private (string, string)[] Target() =>
+    [
+        ("recovery_target_action", pauses ? "pause" : "promote"), ("recovery_target_inclusive", target.Inclusive ? "on" : "off"),
+        ("recovery_target_timeline", Text(target.Timeline)),
+        target.Time is { } time
+            ? ("recovery_target_time", time.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss.ffffff'+00'", CultureInfo.InvariantCulture))
+            : ("recovery_target_lsn", target.Lsn.ToString()),
+    ];
+}

@@ -1,0 +1,55 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>The relation files of the node's own server, whose space a restore in place uses. The WAL and the configuration stay.</summary>
+internal sealed class RelationFiles(ServerInstance server)
+{
+    internal long Bytes => Find().SelectMany(one => new DirectoryInfo(one.Path).EnumerateFiles("*", SearchOption.AllDirectories))
+        .Sum(file => file.Exists ? file.Length : 0);
+
+    /// <summary>Marks the stopped server as unusable. Call it before <see cref="Take"/>.</summary>
+    internal async Task GiveUpAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        var (work, data) = (server.Rewinding(), server.Options.DataDirectory);
+        if (DataDirectoryProcesses.FindPostmaster(data) is not null)
+        {
+            throw server.Unavailable("is still running");
+        }
+
+        if (work.Phase == RewindPhase.None)
+        {
+            server.RememberConfigFile();
+            work.Create(server.Owner);
+            NodeFiles.Copy(data, NodeFiles.Find(data), work.OwnFiles, server.Owner);
+        }
+
+        work.Enter(RewindPhase.Emptied, server.Owner);
+    }
+
+    /// <summary>Moves the files into the copies of these places, and deletes those of any other place.</summary>
+    internal void Take(IReadOnlyList<BackupLocation> places)
+    {
+        using var rights = FileSystemIdentity.Of(server.Owner);
+        foreach (var (link, path) in Find().ToList())
+        {
+            if (places.FirstOrDefault(place => place.Link == link) is { } place)
+            {
+                Directory.Move(path, Path.Combine(place.Copy, Path.GetFileName(path)));
+            }
+            else
+            {
+                Directory.Delete(path, recursive: true);
+            }
+        }
+    }
+
+    private IEnumerable<(string Link, string Path)> Find() =>
+        from place in BackupLocation.Find(server.Options.DataDirectory)
+        where place.Link != BackupLocation.Wal && Directory.Exists(place.Location)
+        from path in Directory.GetDirectories(
+            place.Location, place.IsTablespace ? $"PG_{PostgresBinaries.ReadMajor(server.Options.DataDirectory)}_*" : "base")
+        select (place.Link, path);
+}

@@ -1,0 +1,74 @@
+using System.Globalization;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>
+/// A base backup of a restore's side server, which a node takes while the old cluster still runs. It replaces the base backup that
+/// synchronous commits would wait for after the replacement.
+/// </summary>
+internal sealed class StandbyCopy(ServerInstance server, UpstreamConfig upstreams, BackupFiles files)
+{
+    private const string Accepted = "standby";
+
+    // The WAL since the copy must still be available.
+    private static readonly TimeSpan Lifetime = TimeSpan.FromDays(1);
+
+    private readonly RestorePlaces _places = new(server);
+
+    /// <inheritdoc cref="IServerRestore.CopySideServerAsync"/>
+    internal async Task TakeAsync(
+        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken)
+    {
+        var link = (await upstreams.LinkAsync(node, cancellationToken)).AtPort(port);
+        var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
+        var own = BackupLocation.Find(server.Options.DataDirectory);
+        var places = _places.Create("the side server", [.. tablespaces.Select(theirs => own.Find(ours => ours.Link == theirs.Link)
+            ?? throw new PgClusterException(Reason.RestoreFailed, $"{server.Options.NodeName} lacks the tablespace {theirs.Link}"))]);
+        files.Reserve("a copy of the side server", await link.ReadSizeAsync(cancellationToken), places);
+        await BaseBackup.RunAsync(
+            link, server.Tools(), places, tablespaces,
+            copied => progress(string.Create(CultureInfo.InvariantCulture, $"copying the side server, {copied.BytesDone >> 20} MiB")),
+            cancellationToken);
+        _places.PreparedFor = $"{Accepted} of {restoreId}";
+    }
+
+    /// <summary>Offers the copy to the next reinitialization, if it belongs to the restore that has replaced the cluster.</summary>
+    internal void Accept(string restoreId)
+    {
+        if (_places.PreparedFor == Accepted)
+        {
+            // An earlier attempt did not use it, and a later restore may have replaced the cluster since.
+            _places.Remove();
+        }
+        else if (_places.PreparedFor == $"{Accepted} of {restoreId}"
+            && server.Time.GetUtcNow() - Directory.GetLastWriteTimeUtc(_places.Data.Work) < Lifetime)
+        {
+            _places.PreparedFor = Accepted;
+        }
+    }
+
+    /// <summary>False when there is no accepted copy with the same tablespaces.</summary>
+    internal bool TryMoveTo(IReadOnlyList<BackupLocation> places)
+    {
+        if (_places.PreparedFor != Accepted)
+        {
+            return false;
+        }
+
+        _places.PreparedFor = "";
+        var copies = _places.Read().ToDictionary(place => place.Link, place => place.Copy);
+        var matches = copies.Keys.ToHashSet().SetEquals(places.Select(place => place.Link));
+        foreach (var place in matches ? places : [])
+        {
+            using var rights = FileSystemIdentity.Of(server.Owner);
+            Directory.Move(copies[place.Link], place.Copy);
+        }
+
+        _places.Remove();
+        return matches;
+    }
+}

@@ -1,0 +1,103 @@
+using System.Buffers.Binary;
+using System.Text;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>Fetches WAL segments from the collected WAL or the archive, and reads their landmarks.</summary>
+internal sealed class WalLandmarks(ServerInstance server, PgBackRest engine, RestorePlaces places)
+{
+    private const int NameBytes = 64;
+
+    private static readonly DateTimeOffset Epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    private string Scratch => Path.Combine(places.Data.Work, "search");
+
+    /// <inheritdoc cref="IServerRestore.ReadLandmarksAsync"/>
+    internal async Task<IReadOnlyList<WalLandmark>> ReadAsync(WalSpan span, ulong segment, CancellationToken cancellationToken)
+    {
+        CreateScratch();
+        Directory.GetFiles(Scratch).Except([PathOf(span, segment), PathOf(span, segment + 1)]).ToList().ForEach(File.Delete);
+        var header = await FetchAsync(span, segment, cancellationToken);
+        using var reader = new WalReader(Scratch, span.History, header.SegmentBytes, header.PageBytes);
+        var (marks, last) = (new List<WalLandmark>(), default(WalRecord));
+        for (var at = reader.FindFirstRecord(segment); at?.Value / span.SegmentBytes == segment;)
+        {
+            if (reader.Read(at!.Value) is { } record && (last is null || record.Previous == last.Begin))
+            {
+                marks.AddRange(LandmarkOf(reader, record) is { } mark ? [mark] : []);
+                (at, last) = (record.End, record);
+            }
+            else if (reader.MissingSegment is { } next && next <= span.LastSegment)
+            {
+                await FetchAsync(span, next, cancellationToken);
+            }
+            else
+            {
+                break;
+            }
+        }
+
+        return last is null ? marks : [.. marks, new(LandmarkKind.LastRecord, last.Begin)];
+    }
+
+    /// <summary>Fetches the history and all segments of a span, and returns their directory.</summary>
+    internal async Task<string> FetchAllAsync(WalSpan span, CancellationToken cancellationToken)
+    {
+        CreateScratch();
+        var history = Path.Combine(Scratch, TimelineHistory.FileName(span.History.Timeline));
+        await (span.History.Timeline > 1 ? GetAsync(span, history, cancellationToken) : Task.CompletedTask);
+        foreach (var segment in span.Segments)
+        {
+            await (DiskReserve.FindShortage(Scratch) is { } shortage
+                ? throw new PgClusterException(Reason.RestoreFailed, $"could not fetch the discarded WAL: {shortage}")
+                : FetchAsync(span, segment, cancellationToken));
+        }
+
+        return Scratch;
+    }
+
+    private static WalLandmark? LandmarkOf(WalReader reader, WalRecord record) =>
+        record.IsCommit || record.IsAbort
+            ? new(record.IsCommit ? LandmarkKind.Commit : LandmarkKind.Abort, record.Begin, TimeOf(reader.ReadData(record, sizeof(long))))
+        : record.IsRestorePoint && reader.ReadData(record, sizeof(long) + NameBytes) is var data
+            ? new(LandmarkKind.RestorePoint, record.Begin, TimeOf(data), Encoding.UTF8.GetString(data.AsSpan(sizeof(long))).Split('\0')[0])
+        : record.OutlastsRollback ? new(record.CreatesTablespace ? LandmarkKind.NewTablespace : LandmarkKind.Irreversible, record.Begin)
+        : null;
+
+    private static DateTimeOffset TimeOf(byte[] data) =>
+        Epoch.AddTicks(BinaryPrimitives.ReadInt64LittleEndian(data) * TimeSpan.TicksPerMicrosecond);
+
+    private string PathOf(WalSpan span, ulong segment) => Path.Combine(Scratch, span.History.SegmentName(segment, span.SegmentBytes));
+
+    private async Task<SegmentHeader> FetchAsync(WalSpan span, ulong segment, CancellationToken cancellationToken)
+    {
+        var file = PathOf(span, segment);
+        var (name, collected) = (Path.GetFileName(file), Path.Combine(places.CollectedWal, Path.GetFileName(file)));
+        if (File.Exists(collected))
+        {
+            PrivateDirectory.CopyFile(collected, file, server.Owner);
+        }
+        else if (!File.Exists(file))
+        {
+            await GetAsync(span, file, cancellationToken);
+        }
+
+        return SegmentHeader.Read(file) ?? throw new PgClusterException(Reason.RestoreFailed, $"WAL segment {name} is damaged");
+    }
+
+    private async Task GetAsync(WalSpan span, string file, CancellationToken cancellationToken)
+    {
+        await ControlStandIn.WriteAsync(server, Scratch, span.SystemIdentifier, cancellationToken);
+        await engine.QueryAsync(
+            ["--pg1-path=" + Scratch, "--no-archive-async", "archive-get", Path.GetFileName(file), file], cancellationToken);
+    }
+
+    private void CreateScratch()
+    {
+        PrivateDirectory.Create(places.Data.Work, server.Owner);
+        PrivateDirectory.Create(Scratch, server.Owner);
+    }
+}

@@ -1,0 +1,77 @@
+using System.Globalization;
+using Npgsql;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>A <see cref="TemporaryServer"/> with no data, and with a variant of the node's configuration.</summary>
+internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
+{
+    private static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(60);
+
+    private readonly TemporaryServer _temporary = new(server, "trial", null) { User = "postgres", Lifetime = Lifetime };
+
+    /// <summary>Next to the real file, because include directives are relative to it.</summary>
+    private string ConfigFile => Path.Combine(Path.GetDirectoryName(server.MainConfigFile)!, $".{Path.GetFileName(_temporary.Home)}");
+
+    internal async Task CreateAsync(byte[] configuration, CancellationToken cancellationToken)
+    {
+        // The limits of min_wal_size and max_wal_size depend on the size of a WAL segment.
+        var segment = Directory.EnumerateFiles(server.InData("pg_wal"), "????????????????????????").Select(file => new FileInfo(file))
+            .Select(file => file.Exists ? file.Length >> 20 : 0).DefaultIfEmpty(16).Max();
+        var data = _temporary.DataDirectory;
+        await ProgramRunner.RunCheckedAsync(
+            _temporary.Command(
+                "initdb",
+                [
+                    "--pgdata=" + data, "--username=" + _temporary.User, "--auth=trust", "--no-locale", "--encoding=UTF8", "--no-sync",
+                    string.Create(CultureInfo.InvariantCulture, $"--wal-segsize={segment}"),
+                ]),
+            Reason.PostgresUnavailable, Lifetime, server.Time, cancellationToken);
+        DurableFile.Write(ConfigFile, configuration, ServerInstance.PrivateFile, server.Owner);
+        var alterSystem = new ManagedFile(server.InData(ServerSettings.FileName), server.Owner, server.Time);
+        DurableFile.Write(Path.Combine(data, ServerSettings.FileName), alterSystem.Bytes, ServerInstance.PrivateFile, server.Owner);
+    }
+
+    internal void WriteAccessFile(IEnumerable<string> rules) => _temporary.WriteAccessFile(rules);
+
+    /// <summary>A setting as the server would start with it.</summary>
+    /// <exception cref="TrialServerException">The configuration has an error.</exception>
+    internal async Task<string> ReadAsync(string name, CancellationToken cancellationToken)
+    {
+        var result = await ProgramRunner.RunAsync(
+            _temporary.Command("postgres", ["-C", name, .. _temporary.Arguments(ConfigFile)]), Lifetime, server.Time, cancellationToken);
+        return result.ExitCode == 0 ? result.Output.Trim() : throw Failure(result.Error);
+    }
+
+    /// <summary>Starts the server, and passes a session to <paramref name="use"/>.</summary>
+    /// <exception cref="TrialServerException">The server does not start.</exception>
+    internal async Task<T> RunAsync<T>(
+        IReadOnlyList<string> arguments, Func<NpgsqlConnection, Task<T>> use, CancellationToken cancellationToken)
+    {
+        await _temporary.StartAsync(ConfigFile, [.. arguments, "--fsync=off"], [], cancellationToken);
+        if (!await _temporary.WaitUntilAsync(() => Task.FromResult(_temporary.IsReady), cancellationToken))
+        {
+            throw Failure(_temporary.Log);
+        }
+
+        await using var connection = await _temporary.OpenAsync("postgres", cancellationToken);
+        return await use(connection);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _temporary.DisposeAsync();
+        using var rights = FileSystemIdentity.Of(server.Owner);
+        File.Delete(ConfigFile);
+    }
+
+    private TrialServerException Failure(string log) => new(ConfigurationCheck.Summarize(log)
+        .Replace($"configuration file \"{ConfigFile}\" contains errors: ", "", StringComparison.Ordinal)
+        .Replace(ConfigFile, server.MainConfigFile, StringComparison.Ordinal));
+}
+
+/// <summary>The server program rejected the configuration. The message is PostgreSQL's.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Design", "CA1032", Justification = "It never leaves the adapter.")]
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Design", "CA1064", Justification = "It never leaves the adapter.")]
+internal sealed class TrialServerException(string message) : Exception(message);

@@ -1,0 +1,42 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>Removes a backup, the backups that depend on it, and the WAL that only they need.</summary>
+[Cmdlet(VerbsCommon.Remove, "PgBackup", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
+[OutputType(typeof(BackupRemoval))]
+public sealed class RemovePgBackupCommand : ClusterCmdlet
+{
+    private readonly HashSet<(PgClusterSession Session, string Label)> _handled = [];
+
+    /// <summary>The label of the backup.</summary>
+    [Parameter(Position = 0, Mandatory = true, ValueFromPipelineByPropertyName = true)]
+    [ValidateNotNullOrEmpty]
+    public string Label { get; set; } = "";
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        // A pipeline may also contain the dependents of a backup that it has removed.
+        if (!_handled.Contains((Session, Label))
+            && await Client.Backups.RemoveAsync(Label, AskAsync, cancellationToken) is { } done)
+        {
+            await WriteAsync(done);
+        }
+
+        async Task<bool> AskAsync(BackupRemoval removal)
+        {
+            var change = $"Remove from cluster '{Session.Cluster}' the backups {removal}";
+            var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Remove-PgBackup");
+            await (whatIf ? WriteAsync(removal) : Task.CompletedTask);
+            return yes;
+        }
+
+        async Task WriteAsync(BackupRemoval removal)
+        {
+            _handled.UnionWith(removal.Backups.Select(label => (Session, label)));
+            await pipeline.WriteAsync(removal);
+        }
+    }
+}
