@@ -158,10 +158,14 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
         var result = await ProgramRunner.RunAsync(
             command with { Account = server.Owner, WorkingDirectory = "/" }, timeout, server.Time, cancellationToken);
 
-        // pgBackRest only warns of a misspelled option.
-        return result.ExitCode == 0 && !(HasGeneratedConfig && result.Error.Contains("file contains", StringComparison.Ordinal))
-            ? result.Output
-            : throw new PgClusterException(Reason.BackupFailed, $"pgBackRest failed on {node}: {Explain(result.Error)}") { Target = node };
+        // pgBackRest only warns of a misspelled option, and recent versions do so on standard output.
+        var error = result.ExitCode != 0 ? Explain(result.Error)
+            : HasGeneratedConfig && OptionWarning().Match($"{result.Error}\n{result.Output}") is { Success: true } warning
+                ? $"{warning.Groups[1].Value}; correct backup.options"
+            : null;
+        return error is null
+            ? OptionWarning().Replace(result.Output, "")
+            : throw new PgClusterException(Reason.BackupFailed, $"pgBackRest failed on {node}: {error}") { Target = node };
     }
 
     /// <summary>Quotes a path for the shell, within a command in which PostgreSQL expands percent signs.</summary>
@@ -173,4 +177,7 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
     [GeneratedRegex(@"[0-9]+(\.[0-9]+){1,2}")]
     private static partial Regex VersionNumber();
+
+    [GeneratedRegex(@"^[P0-9 ]*WARN: (configuration file contains .*)\n?", RegexOptions.Multiline)]
+    private static partial Regex OptionWarning();
 }
