@@ -45,7 +45,7 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
             DurableFile.Write(Path.Combine(data.Copy, VersionFile), "", ServerInstance.PrivateFile, server.Owner);
         }
 
-        // Since version 2.55, pgBackRest refuses a backup that does not lead to the target timeline, which defaults to the latest.
+        // Since version 2.55, pgBackRest refuses a backup outside the history of the target timeline, which defaults to the latest.
         // It also clears the spool directory, in which the node's archiver has its acknowledgments.
         await engine.CopyAsync(
             data.Work,
