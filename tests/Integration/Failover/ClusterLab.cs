@@ -123,9 +123,10 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>The process of that name as it runs now, one that was started again included.</summary>
-    internal ProcessIdentity Process(string name) =>
-        ProcessIdentity.Find(_pids.TryGetValue(name, out var again) ? again : Info.Processes.Single(p => p.Name == name).Pid)
-        ?? throw new InvalidOperationException($"{name} does not run");
+    internal ProcessIdentity Process(string name) => FindProcess(name) ?? throw new InvalidOperationException($"{name} does not run");
+
+    internal ProcessIdentity? FindProcess(string name) =>
+        ProcessIdentity.Find(_pids.TryGetValue(name, out var again) ? again : Info.Processes.Single(p => p.Name == name).Pid);
 
     /// <summary>kill -9, and it is gone when this returns.</summary>
     public async Task KillAsync(string name)

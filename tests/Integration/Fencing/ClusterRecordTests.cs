@@ -42,7 +42,7 @@ public sealed class ClusterRecordTests
         Assert.Contains("cannot read /missing", (await lab.Cluster.Daemons.RehearseAsync(agent, Token)).Detail, StringComparison.Ordinal);
         var running = lab.Process("agent-pg02");
         await lab.StartAgainAsync("agent-pg02");
-        await Poll.UntilAsync("the successor has exited", () => !lab.Process("agent-pg02").IsRunning);
+        await Poll.UntilAsync("the successor has exited", () => lab.FindProcess("agent-pg02") is not { IsRunning: true });
         Assert.True(running.IsRunning);
 
         await File.AppendAllTextAsync(lab.Info.ConfigFile, "\nmisspelled = 1\n", Token);
