@@ -39,6 +39,7 @@ internal static class SafetyScenarios
         Drill("agents-restart-after-their-promises", OnlyFailsafe),
         Drill("isolated-as-maintenance-ends", Shipped),
         Drill("etcd-returns-briefly", Shipped),
+        new(Shipped, new("slow-etcd-returns-briefly", scene => scene.SparingPrimaryAsync(() => InterruptSlowEtcdAsync(scene)))),
         Drill("etcd-returns-slowly", Shipped),
         Drill("reload-right-after-etcd-has-stopped", Shipped),
         Drill("planned-failover", Shipped),
@@ -173,5 +174,21 @@ internal static class SafetyScenarios
         await scene.UntilAsync(() => scene.Cluster["pg2"].Server.Disk.RestoredCopy is not null);
         await scene.WhileAsync("isolated", async () => await scene.WaitAsync(Seconds(40), Seconds(50)));
         await restore;
+    }
+
+    /// <summary>The latency makes it likely that an outage begins between two requests of a leader that is acquiring a new lease.</summary>
+    private static async Task InterruptSlowEtcdAsync(Scene scene)
+    {
+        var etcd = scene.Cluster.Etcd;
+        etcd.Host.ExtraLatency = Ms(100);
+        for (var outages = 0; outages < 12; outages++)
+        {
+            etcd.Process.Freeze();
+            await scene.WaitAsync(Seconds(11), Seconds(15));
+            etcd.Process.Thaw();
+            await scene.WaitAsync(Ms(200), Seconds(3));
+        }
+
+        etcd.Host.ExtraLatency = default;
     }
 }
