@@ -18,6 +18,9 @@ internal sealed class RemoteCall<T>(SimulatedProcess caller, Endpoint to, Func<o
     private SimulatedProcess? _callee;
     private bool _isAbandoned;
 
+    /// <summary>The time after which the HTTP/2 pings of GrpcListener detect a caller that has lost power.</summary>
+    private static TimeSpan KeepAliveTimeout => Seconds(40);
+
     private World World => caller.World;
 
     public Task<T> Start(CancellationToken cancellationToken)
@@ -105,11 +108,23 @@ internal sealed class RemoteCall<T>(SimulatedProcess caller, Endpoint to, Func<o
         }
     }
 
-    private void Abandon() => World.Network.Send(caller.Host, to.Host, () =>
+    private void Abandon()
+    {
+        if (caller.Host.IsOn)
+        {
+            World.Network.Send(caller.Host, to.Host, CancelCallee);
+        }
+        else
+        {
+            World.Outside.Post(KeepAliveTimeout, CancelCallee);
+        }
+    }
+
+    private void CancelCallee()
     {
         _isAbandoned = true;
         _callee?.Run(_abandoned.Cancel);
-    });
+    }
 
     private void End(Action<TaskCompletionSource<T>> complete)
     {
