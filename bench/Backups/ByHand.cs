@@ -3,7 +3,7 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Bench.Backups;
 
-/// <summary>The baseline: pgBackRest on the primary's host, with the configuration that its agent has written.</summary>
+/// <summary>The baseline: pgBackRest on the primary's host, with zstd, bundles, two processes and asynchronous WAL transfer.</summary>
 internal sealed class ByHand(Site site, PlaygroundServer primary)
 {
     private string[] Options =>
@@ -25,11 +25,13 @@ internal sealed class ByHand(Site site, PlaygroundServer primary)
     {
         using var ports = new LoopbackPorts();
         var (directory, port, control) = (primary.DataDirectory + ".by-hand", ports.Take(), Site.Binary("pg_ctl"));
+        var fetch = $"pgbackrest {string.Join(' ', Options)} --pg1-path={directory} --archive-async --spool-path={directory}.spool "
+            + $"--lock-path={directory}.spool archive-get %f %p";
         var clock = Stopwatch.StartNew();
         await site.RunAsync(
             "pgbackrest",
             [.. Options, $"--pg1-path={directory}", "--type=lsn", $"--target={target}", "--target-action=promote", "--archive-mode=off",
-                "restore"],
+                $"--spool-path={directory}.spool", $"--recovery-option=restore_command={fetch}", "restore"],
             cancellationToken);
         await site.RunAsync(control, ["start", "-D", directory, "-l", directory + ".log", "-o", $"-p {port}"], cancellationToken);
         try

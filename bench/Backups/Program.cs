@@ -12,6 +12,15 @@ var token = stop.Token;
 List<Comparison> comparisons = [];
 try
 {
+    await using (var listed = await Site.CreateAsync("listed", backup: true, token))
+    {
+        await listed.GrowArchiveAsync((ulong)arguments["scale"] * 500, token);
+        var small = await RepeatAsync(arguments["rounds"], () => listed.ListAsync(token));
+        await listed.GrowArchiveAsync((ulong)arguments["scale"] * 5000, token);
+        var large = await RepeatAsync(arguments["rounds"], () => listed.ListAsync(token));
+        comparisons.Add(new("check of the archive, at ten times the size", large, small));
+    }
+
     await using var archiving = await Site.CreateAsync("archive", backup: true, token);
     await using (var plain = await Site.CreateAsync("plain", backup: false, token))
     {
@@ -21,6 +30,7 @@ try
     }
 
     List<double> memory = [];
+    List<Samples> gaps = [];
     foreach (var scale in new[] { arguments["scale"], arguments["scale"] * 10 })
     {
         await archiving.FillAsync(scale, token);
@@ -33,8 +43,10 @@ try
             $"restore, scale {scale}", "s", arguments["rounds"], () => archiving.RestoreAsync(target, token),
             () => hand.RestoreAsync(target, token)));
         memory.Add(agent.PeakMegabytes);
+        gaps.Add(await RepeatAsync(arguments["rounds"], () => archiving.ReplaceAsync(token)));
     }
 
+    comparisons.Add(new("write gap of a restore, at ten times the size", gaps[1], gaps[0]));
     comparisons.Add(new("peak memory of the agent, at ten times the size", new("", "MB", [memory[1]]), new("", "MB", [memory[0]])));
 }
 catch (OperationCanceledException) when (token.IsCancellationRequested)
@@ -60,6 +72,17 @@ else
 }
 
 return 0;
+
+static async Task<Samples> RepeatAsync(int rounds, Func<Task<double>> measure)
+{
+    List<double> seconds = [];
+    while (seconds.Count < rounds)
+    {
+        seconds.Add(await measure());
+    }
+
+    return new("", "s", seconds);
+}
 
 // The contender that is first in one round is second in the next.
 static async Task<Comparison> CompareAsync(string name, string unit, int rounds, Func<Task<double>> ours, Func<Task<double>> baseline)

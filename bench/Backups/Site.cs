@@ -2,6 +2,7 @@ using System.Diagnostics;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -11,6 +12,8 @@ namespace PgCluster.Bench.Backups;
 internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
 {
     private const string Actor = "bench";
+
+    private static readonly OsAccount? Owner = OsAccount.IsRoot ? OsAccount.Find("postgres") : null;
 
     private readonly ClusterConnection _cluster = ClusterConnection.Open(playground.ConfigFile);
 
@@ -87,6 +90,56 @@ internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
         return seconds;
     }
 
+    /// <summary>Returns the seconds for which a restore that replaces the cluster keeps a client from committing.</summary>
+    public async Task<double> ReplaceAsync(CancellationToken cancellationToken)
+    {
+        await using var writer = await WriteGapMeter.StartAsync(
+            new() { Uri = playground.ClientUri, Writers = 1, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, cancellationToken);
+        var request = new RestoreRequest { To = await MarkTargetAsync(cancellationToken), Actor = Actor };
+        await SucceedAsync(await _cluster.PrepareAsync(request, null, cancellationToken), cancellationToken);
+        await WaitForAsync(
+            (await FindPrimaryAsync(cancellationToken)).Uri,
+            $"SELECT count(*) = {playground.Servers.Count - 1} FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn > '0/0'",
+            cancellationToken);
+        var report = await writer.StopAsync(cancellationToken);
+
+        // The backup that follows a restore must not run beside the next measurement.
+        while ((await _cluster.Backups.ListAsync(cancellationToken)) is var list && list.Backups[^1].Timeline < list.Ranges[^1].Timeline)
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1), cancellationToken);
+        }
+
+        await _cluster.Backups.CompleteRestoreAsync(cancellationToken);
+        return report.WriteGapMs / 1000;
+    }
+
+    /// <summary>Extends the archive of timeline 1 with placeholders, after which no restore is possible.</summary>
+    public async Task GrowArchiveAsync(ulong segments, CancellationToken cancellationToken)
+    {
+        const ulong SegmentBytes = 16 << 20;
+        var archive = Directory.GetDirectories(Path.Combine(playground.Path, "backups", "archive", playground.Name)).Single();
+        var last = Directory.EnumerateFiles(archive, "*.zst", SearchOption.AllDirectories)
+            .Max(file => WalSegment.Parse(Path.GetFileName(file).Split('-')[0], SegmentBytes)?.Number ?? 0);
+        for (var number = last + 1; number < segments; number++)
+        {
+            var name = WalSegment.Name(1, number, SegmentBytes);
+            var directory = Directory.CreateDirectory(Path.Combine(archive, name[..16])).FullName;
+            Owner?.Own(directory);
+            await File.WriteAllBytesAsync(Path.Combine(directory, $"{name}-{new string('0', 40)}.zst"), new byte[600], cancellationToken);
+        }
+
+        // Only the first listing reads every directory.
+        await ListAsync(cancellationToken);
+    }
+
+    /// <summary>Returns the seconds in which the leader lists the repository.</summary>
+    public async Task<double> ListAsync(CancellationToken cancellationToken)
+    {
+        var clock = Stopwatch.StartNew();
+        await _cluster.Backups.ListAsync(cancellationToken);
+        return clock.Elapsed.TotalSeconds;
+    }
+
     /// <summary>Returns the milliseconds for which a planned failover pauses sixteen writers.</summary>
     public async Task<double> FailOverAsync(CancellationToken cancellationToken)
     {
@@ -116,7 +169,7 @@ internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
     public Task<string> RunAsync(string program, string[] arguments, CancellationToken cancellationToken) => ProgramRunner.RunCheckedAsync(
         new ProgramCommand(program, arguments)
         {
-            Account = OsAccount.IsRoot ? OsAccount.Find("postgres") : null,
+            Account = Owner,
             WorkingDirectory = "/",
             Environment = new Dictionary<string, string?> { ["PGHOST"] = "127.0.0.1", ["PGPASSFILE"] = playground.PasswordFile },
         },
