@@ -62,6 +62,8 @@ public sealed class NotifiedClusterTests
         Assert.Equal(lost, Assert.Single(without.Failures).Target);
         Assert.Contains(without.Entries, line => line.Message == "received promote request");
 
+        // A node that returns within health.failover_timeout never counts as unhealthy.
+        await Poll.UntilAsync("its loss is reported", () => Health(lost) is [.., "Unhealthy"]);
         await lab.StartAgainAsync("agent-" + lost, trust);
         await lab.WaitUntilLedAndSoundAsync();
         await Poll.UntilAsync("its return is told", () => Health(lost) is [.., "Healthy"]);
