@@ -21,9 +21,6 @@ internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arg
     /// <summary>Sees each line of standard error as it is written, and returns true for one that the result is not to contain.</summary>
     public Func<string, bool>? TakeErrorLine { get; init; }
 
-    /// <summary>Like <see cref="TakeErrorLine"/>, for standard output.</summary>
-    public Func<string, bool>? TakeOutputLine { get; init; }
-
     /// <summary>True when exit code 0 is all that counts: the output, which a child may keep open, is then not waited for.</summary>
     public bool MayLeaveChildren { get; init; }
 

@@ -22,7 +22,7 @@ internal static class ProgramRunner
         try
         {
             var input = FeedAsync(process, command.Input, deadline.Token);
-            var output = ReadAsync(process.StandardOutput, command.TakeOutputLine, deadline.Token);
+            var output = process.StandardOutput.ReadToEndAsync(deadline.Token);
             var error = ReadAsync(process.StandardError, command.TakeErrorLine, deadline.Token);
             await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
             if (command.MayLeaveChildren && process.ExitCode == 0)
