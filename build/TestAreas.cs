@@ -61,7 +61,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Pooling/"] = ["Pooling", "PgBouncer"],
         ["src/PgCluster.Engine/Ports/"] = ["Postgres", "PgBouncer", "Failover"],
         ["src/PgCluster.Engine/Rules/"] = ["Nodes", "Failover", "Restart", "Membership", "Measurement", "Topology"],
-        ["src/PgCluster.Engine/Rules/Access/"] = ["Access", "Settings"],
+        ["src/PgCluster.Engine/Rules/Access/"] = ["Access", "Logins", "Settings"],
         ["src/PgCluster.Engine/Rules/Archive/"] = ["Archive", "Postgres", "Failover"],
         ["src/PgCluster.Engine/Rules/Backups/"] = ["Backups", "Recoveries", "Restores"],
         ["src/PgCluster.Engine/Rules/Hosts/"] = ["Hosts", "ExistingHosts", "Install"],

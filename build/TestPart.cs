@@ -30,6 +30,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("recoveries", "Recoveries"),
         new("restores", "Restores"),
         new("settings", "Access", "Settings"),
+        new("logins", "Logins"),
         new("rollouts", "Rollouts"),
         new("monitoring", "Health", "Logs", "Notifications", "Pictures"),
         new("moves", "Switchover"),

@@ -1,4 +1,5 @@
 using PgCluster.Adapters;
+using PgCluster.Adapters.Etcd;
 using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
@@ -90,12 +91,15 @@ internal sealed partial class ClusterConnection
         var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
         var clocks = ReadClocksAsync(site, cancellationToken);
         var settings = ReadSettingsAsync(site, cancellationToken);
-        var certificates = new ClusterDiagnostics(site.Config, site.Peers, _time).CheckCertificatesAsync(cancellationToken);
+        var diagnostics = new ClusterDiagnostics(site.Config, site.Peers, _time);
+        var members = _store is EtcdStore etcd ? EtcdMembers.ReadAsync(etcd.Client, cancellationToken) : null;
+        var certificates = diagnostics.CheckCertificatesAsync(cancellationToken);
         await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings, certificates);
         var view = await viewing;
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)) : null;
         var backups = BackupCheckup.RunAsync(site.Scope, view, cancellationToken);
         var waits = Activity.CheckAsync(view.Nodes.Select(n => n.Node), [.. view.Poolers.Select(p => p.Pooler)], cancellationToken);
+        var logins = diagnostics.CheckPoolerLoginsAsync(view, cancellationToken);
         var access = AccessBypassCheckup.RunAsync(site.Scope, view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
         var servers = await settings;
@@ -105,6 +109,7 @@ internal sealed partial class ClusterConnection
             Config = site.Config,
             OpenFiles = SecretFile.FindOpen(_file),
             View = view,
+            StoreMembers = members is null ? [] : await members,
             Leader = ballot?.State.Leader,
             LastLeader = ballot?.LastLeader,
             StoreWasRead = ballot is not null && suspensionRead,
@@ -115,7 +120,7 @@ internal sealed partial class ClusterConnection
             Settings = servers,
             Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken),
         });
-        return RootCauses.Arrange([.. checks, .. await waits, .. await access, .. await backups, .. await certificates]);
+        return RootCauses.Arrange([.. checks, .. await waits, .. await access, .. await logins, .. await backups, .. await certificates]);
     }
 
     /// <inheritdoc cref="CheckSelection.Apply"/>

@@ -38,7 +38,12 @@ internal sealed partial class ClusterConnection
         var servers = new MoveServers(
             new PrimaryAddress(here.Host, here.Port),
             await SwitchoverDatabases.SystemOfAsync(databases.Source, cancellationToken),
-            await databases.AreOnOneServerAsync(cancellationToken));
+            await databases.AreOnOneServerAsync(cancellationToken))
+        {
+            RolesWithOtherVerifier = back
+                ? []
+                : await VerifierComparison.FindDifferentAsync(databases.Source, databases.Target, cancellationToken),
+        };
         return OpenRoute(redirect, servers, holder, back);
     }
 

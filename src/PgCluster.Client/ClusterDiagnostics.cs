@@ -1,5 +1,6 @@
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Peers;
+using PgCluster.Adapters.PgBouncer;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 
@@ -76,21 +77,21 @@ internal sealed class ClusterDiagnostics
     internal async Task<IEnumerable<PreflightCheck>> CheckCertificatesAsync(CancellationToken cancellationToken)
     {
         var own = CertificateFiles.Read(_config).Select(file => ("this machine", file)).ToList();
-        if (own.Count == 0)
-        {
-            return [];
-        }
-
+        var ports = new ServedCertificates(_config.Failover.HealthCheckTimeout, _time);
+        var etcd = _config.Etcd.Endpoints.Select(endpoint => new Uri(endpoint)).Where(url => url.Scheme == Uri.UriSchemeHttps)
+            .Select(async url => await ports.OfEtcdAsync(url, _config.Etcd, cancellationToken) is { } served
+                ? [(url.Authority, served)]
+                : Enumerable.Empty<(string, CertificateExpiry)>());
         var hosts = _config.Nodes.Select(n => (n.Name, Address: n.Agent)).Concat(_config.Poolers.Select(p => (p.Name, Address: p.Keeper)))
             .DistinctBy(h => h.Address);
-        var theirs = await Task.WhenAll(hosts.Select(h => ReadAsync(h.Name, h.Address)));
+        var theirs = await Task.WhenAll(hosts.Select(h => ReadAsync(h.Name, h.Address)).Concat(etcd));
         return CertificateCheckup.Run([.. theirs.SelectMany(files => files), .. own], _time.GetUtcNow());
 
         async Task<IEnumerable<(string, CertificateExpiry)>> ReadAsync(string name, HostPort address)
         {
             try
             {
-                return (await _peers.DiagnosticsAt(address, name, _config.Failover.HealthCheckTimeout)
+                return (await _peers.DiagnosticsAt(address.ToString(), name, _config.Failover.HealthCheckTimeout)
                     .GetCertificatesAsync(cancellationToken))
                     .Select(file => (name, file));
             }
@@ -102,6 +103,30 @@ internal sealed class ClusterDiagnostics
         }
     }
 
+    /// <summary>Other checks report a missing primary and a pooler that does not respond. An old controller gives no result.</summary>
+    internal async Task<IEnumerable<PreflightCheck>> CheckPoolerLoginsAsync(ClusterView view, CancellationToken cancellationToken)
+    {
+        return view is { Primary: not null, Redirect: not { PointsOutsideCluster: true } }
+            && view.Manager.Has(ManagerCapability.ServerControl)
+            ? (await Task.WhenAll(view.Poolers.Select(p => p.Pooler).Where(p => p.Settings is not null).Select(AskAsync)))
+                .SelectMany(c => c)
+            : [];
+
+        async Task<PreflightCheck[]> AskAsync(PoolerInfo pooler)
+        {
+            try
+            {
+                return await _peers.DiagnosticsAt(pooler.Keeper, "its controller", LoginCheck.Patience + _config.Proxy.PoolerTimeout)
+                    .CheckPoolerLoginsAsync(pooler.Name, view.Primary.Name, cancellationToken);
+            }
+            catch (PgClusterException e)
+            {
+                // An old controller refuses every unknown call of a reader.
+                return e.Reason is Reason.NotSupportedHere or Reason.AccessDenied ? [] : [LoginCheck.Unknown(pooler.Name, e.Message)];
+            }
+        }
+    }
+
     private GrpcDiagnostics Agent(string node, TimeSpan budget) =>
-        _peers.DiagnosticsAt(_config.Nodes.Single(n => n.Name == node).Agent, $"the agent of {node}", budget);
+        _peers.DiagnosticsAt(_config.Nodes.Single(n => n.Name == node).Agent.ToString(), $"the agent of {node}", budget);
 }

@@ -21,7 +21,9 @@ internal sealed class SettingsClient(ClusterConnection connection, ClusterSites 
 
         var change = new SettingsOperation(cluster, request);
         await change.PlanAsync(cancellationToken);
-        return new SettingsChange(DelegatedOperation.Of(change, order => order with { Settings = request }), change.Details);
+        return change.HasOldPrimary
+            ? change
+            : new SettingsChange(DelegatedOperation.Of(change, order => order with { Settings = request }), change.Details);
     }
 
     /// <summary>Every setting of the nodes that respond, and a warning for each other node.</summary>
@@ -50,8 +52,8 @@ internal sealed class SettingsClient(ClusterConnection connection, ClusterSites 
     public async Task<string> ExportAsync(long? revision, CancellationToken cancellationToken)
     {
         var cluster = await SettingsScopeAsync(cancellationToken);
-        var shown = SettingSecrets.Show(revision is { } number ? await ReadRevisionAsync(number, cancellationToken) : await CurrentAsync());
-        return new SettingsFile(shown.Settings, shown.Access?.Rules).ToString();
+        var shown = revision is { } number ? await ReadRevisionAsync(number, cancellationToken) : SettingSecrets.Show(await CurrentAsync());
+        return SettingsFile.Of(shown).ToString();
 
         async Task<SettingsRevision> CurrentAsync()
         {
@@ -86,7 +88,7 @@ internal sealed class SettingsClient(ClusterConnection connection, ClusterSites 
     }
 
     private async Task<SettingsRevision> ReadRevisionAsync(long number, CancellationToken cancellationToken) =>
-        SettingsRevision.FromJson((await store.GetAsync(StoreKeys.SettingsRevision(number), cancellationToken))?.Value)
+        SettingsHistory.Find(number, (await store.ListAsync(StoreKeys.SettingsHistory, cancellationToken)).Entries)
         ?? throw new PgClusterException(
             Reason.InvalidArgument,
             string.Create(CultureInfo.InvariantCulture, $"cluster {connection.Name} has no revision {number} of its settings"))

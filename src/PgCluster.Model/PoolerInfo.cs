@@ -44,6 +44,9 @@ public sealed record PoolerInfo
     /// <summary>The servers that its databases point to, as host:port joined by commas; null when unknown.</summary>
     public string? PointsTo { get; init; }
 
+    /// <summary>True when the pooler also serves every other database of the primary, through the entry <c>*</c>.</summary>
+    public bool HasWildcard { get; init; }
+
     /// <summary>The databases that the pooler serves.</summary>
     public IReadOnlyList<string> Databases { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 

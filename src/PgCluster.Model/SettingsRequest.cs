@@ -18,6 +18,9 @@ public sealed record SettingsRequest
     /// <summary>The text of a settings file, which replaces all managed settings.</summary>
     public string? FileText { get; init; }
 
+    /// <summary>True to keep the settings that <see cref="FileText"/> lacks, and to skip its lines that belong to one host.</summary>
+    public bool Merge { get; init; }
+
     /// <summary>The pg_hba.conf rules to add.</summary>
     public IReadOnlyList<string>? AddRules { get; init; }
 

@@ -28,7 +28,8 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
         $seen.Changed | Should -BeNullOrEmpty
     }
 
-    It 'gives a cluster without a warning, and without an error in the journal' {
+    It 'gives a cluster that warns only of its missing backups, and has no error in the journal' {
+        $seen.NoBackups | Should -Be Warning
         $seen.Problems | Should -BeNullOrEmpty
         $seen.Errors | Should -BeNullOrEmpty
         $seen.Row | Should -Be 1
@@ -39,6 +40,11 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
     It 'encrypts every connection between the hosts, and admits only the allowed network' {
         $seen.Encrypted | Should -Be t
         $seen.Stranger | Should -Match 'login rejected'
+    }
+
+    It 'serves a new role and database on every pooler, and rejects an address there' {
+        $seen.SecondDatabase | Should -Be crm, crm, crm
+        @($seen.Rejected) -match 'login rejected' | Should -HaveCount 3
     }
 
     It 'hands the primary over when its host reboots, and disturbs no other pooler when any host does' {

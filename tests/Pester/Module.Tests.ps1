@@ -37,7 +37,7 @@ BeforeDiscovery {
         'Get-PgSwitchover'      = 'Limit', 'SourceUri', 'TargetUri'
         'Get-PgSwitchoverLog'   = 'After', 'Last', 'Limit', 'SourceUri', 'TargetUri'
         'Get-PgSyncedNode'      = 'ConfigFile', 'Connection', 'ForcePrimary', 'MaxLagBytes', 'MaxLagSec', 'PastLsn'
-        'Import-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'NoRestart', 'Path', 'Reason', 'WhatIf'
+        'Import-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Merge', 'NoRestart', 'Path', 'Reason', 'WhatIf'
         'Initialize-PgCluster'  = 'Check', 'ConfigFile', 'Confirm', 'Connection', 'Encoding', 'FromPatroni', 'Locale', 'New', 'Primary', 'Reason', 'Replace', 'TimeoutSec', 'WhatIf'
         'Invoke-PgElection'     = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
         'Invoke-PgFailover'     = 'AllowDataLoss', 'At', 'BlockerPolicy', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Reason', 'Target', 'WhatIf'

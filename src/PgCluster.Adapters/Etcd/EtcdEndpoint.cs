@@ -34,6 +34,7 @@ internal sealed class EtcdEndpoint : IDisposable
         Keys = new KV.KVClient(_channel);
         Leases = new Lease.LeaseClient(_channel);
         Watches = new Watch.WatchClient(_channel);
+        Members = new Cluster.ClusterClient(_channel);
         Users = new Auth.AuthClient(_channel);
         _maintenance = new Maintenance.MaintenanceClient(_channel);
     }
@@ -46,6 +47,8 @@ internal sealed class EtcdEndpoint : IDisposable
     public Lease.LeaseClient Leases { get; }
 
     public Watch.WatchClient Watches { get; }
+
+    public Cluster.ClusterClient Members { get; }
 
     public Auth.AuthClient Users { get; }
 

@@ -63,9 +63,9 @@ internal static class HostScripts
             {{ServerScripts.Psql("${socket##*.}")}} 2>/dev/null <<'SQL' || true
         SELECT concat_ws('|', 'server=' || current_setting('port'), current_setting('server_version_num'), pg_is_in_recovery(),
             system_identifier, current_setting('data_directory'), current_setting('config_file')) FROM pg_control_system();
-        SELECT 'database=' || datname FROM pg_database WHERE NOT datistemplate ORDER BY 1;
-        SELECT 'role=' || rolname FROM pg_roles;
-        SELECT 'md5=' || rolname FROM pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%';
+        SELECT 'database=' || datname FROM pg_database WHERE NOT datistemplate AND datname !~ '[[:cntrl:]]' ORDER BY 1;
+        SELECT 'role=' || rolname FROM pg_roles WHERE rolname !~ '[[:cntrl:]]';
+        SELECT 'md5=' || rolname FROM pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%' AND rolname !~ '[[:cntrl:]]';
         SQL
         done
         """;
@@ -125,7 +125,8 @@ internal static class HostScripts
 
         """;
 
-    public static string Setup(string node) => $"pgcluster host setup --node {Quote(node)}";
+    public static string Setup(string node, bool followsLogins = false) =>
+        $"pgcluster host setup --node {Quote(node)}{(followsLogins ? " --follow-logins" : "")}";
 
     /// <summary>A word of the shell.</summary>
     public static string Quote(string text) => $"'{text.Replace("'", @"'\''", StringComparison.Ordinal)}'";

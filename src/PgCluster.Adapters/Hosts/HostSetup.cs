@@ -21,6 +21,9 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
     private readonly Systemctl _systemd = new(time);
     private readonly List<(string Name, string Text, Func<CancellationToken, Task> Run)> _changes = [];
 
+    /// <summary>True to give a new pooler the roles, databases and access rules of the primary.</summary>
+    public bool FollowsLogins { get; init; }
+
     public async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         var judged =
@@ -111,7 +114,7 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
                     $"create the template {pooler.TemplateFile} from that file");
             }
 
-            if (host.Config.Postgres.AllowFrom.Count == 0)
+            if (host.Config.Postgres.AllowFrom.Count == 0 && !FollowsLogins)
             {
                 yield return new(
                     "AllowFrom", CheckStatus.Failed, "PgBouncer would reject all clients, because postgres.allow_from is empty",
@@ -145,7 +148,7 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
             // "PgBouncer 1.18.0", then its libraries.
             var version = await ProgramRunner.RunCheckedAsync(
                 new(PgBouncer, ["--version"]), Reason.MissingProgram, StepTimeout, Time, cancellationToken);
-            Configure("pooler", "pgbouncer.service", files.Generate(version.Split(' ', '\n')[1]));
+            Configure("pooler", "pgbouncer.service", files.Generate(version.Split(' ', '\n')[1], FollowsLogins));
         }
 
         var agent = await _systemd.ShowAsync(AgentUnit, cancellationToken);

@@ -1,3 +1,4 @@
+using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
@@ -16,16 +17,21 @@ internal sealed class PoolerFiles(ClusterConfig config, PoolerConfig pooler, OsA
             .TakeWhile(line => !line.StartsWith('[')).Any(line => line is [not (';' or '#'), ..]);
 
     /// <summary>The template is the last file, so that an interrupted setup writes all of them again.</summary>
-    public IReadOnlyList<HostFile> Generate(string version)
+    public IReadOnlyList<HostFile> Generate(string version, bool followsServer)
     {
         var users = ProductionTemplate.AuthFile(pooler);
         var known = DurableFile.ReadOrEmpty(users, owner);
+        HostFile[] logins = followsServer
+            ? [.. LoginFiles.Initial(config, pooler).Contents.Select(file => new HostFile(file.Path, file.Text, owner))]
+            : [
+                new(users, known.Trim().Length > 0 ? known : string.Concat(ApplicationLogins()), owner),
+                new(ProductionTemplate.HbaFile(pooler), HostTexts.PoolerAccess(config), owner),
+            ];
         return
         [
-            new(users, known.Trim().Length > 0 ? known : string.Concat(ApplicationLogins()), owner),
-            new(ProductionTemplate.HbaFile(pooler), HostTexts.PoolerAccess(config), owner),
-            new(pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, version), owner),
-            new(pooler.TemplateFile, ProductionTemplate.Text(config, pooler, version), owner),
+            .. logins,
+            new(pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, version, followsServer), owner),
+            new(pooler.TemplateFile, ProductionTemplate.Text(config, pooler, version, followsServer), owner),
         ];
     }
 

@@ -11,7 +11,8 @@ internal static class ServerScripts
     /// <summary>The command that runs the SQL of its standard input.</summary>
     /// <param name="port">The port, as a word of the shell.</param>
     public static string Psql(string port) =>
-        $"{AsPostgres} env PGCONNECT_TIMEOUT=10 psql -XAtqw -v ON_ERROR_STOP=1 -h /var/run/postgresql -p \"{port}\" -d postgres";
+        $"{AsPostgres} env PGCONNECT_TIMEOUT=10 PGOPTIONS={HostScripts.Quote(OwnSession.Options)} "
+        + $"psql -XAtqw -v ON_ERROR_STOP=1 -h /var/run/postgresql -p \"{port}\" -d postgres";
 
     /// <summary>Creates a role, or resets its password. The server gets only the verifier, which it may log.</summary>
     public static string CreateRole(int port, string role, string attributes, string password) => Sql(port, $"""
@@ -42,6 +43,7 @@ internal static class ServerScripts
             users=$({Psql(Text(port))} <<'SQL'
         SELECT format('"%s" "%s"', replace(rolname, '"', '""'), rolpassword) FROM pg_authid
         WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication AND rolpassword LIKE 'SCRAM%'
+          AND rolname <> 'pgbouncer' AND rolname !~ '[[:cntrl:]]'
         SQL
             )
             printf '%s\n' "$users" | install -m 600 -o postgres -g postgres /dev/stdin {HostScripts.Quote(authFile)}

@@ -95,8 +95,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         }
     }
 
-    internal GrpcDiagnostics DiagnosticsAt(HostPort address, string who, TimeSpan budget) =>
-        new(who, new Diagnostics.DiagnosticsClient(At(address.ToString()).Ours(who, Reason.AgentUnreachable)), budget, time);
+    internal GrpcDiagnostics DiagnosticsAt(string address, string who, TimeSpan budget) =>
+        new(who, new Diagnostics.DiagnosticsClient(At(address).Ours(who, Reason.AgentUnreachable)), budget, time);
 
     /// <summary>The connection to the agent of a node, for any of its services.</summary>
     public CallInvoker Agent(string name)

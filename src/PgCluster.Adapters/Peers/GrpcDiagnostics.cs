@@ -2,6 +2,7 @@ using Grpc.Core;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;
@@ -25,6 +26,14 @@ internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient 
         var answer = await AskAsync(call => client.GetLogAsync(request, call), cancellationToken);
         return (answer.Lines.Select(line => new LogLine(DateTimeOffset.FromUnixTimeMilliseconds(line.UnixMs), line.Level, line.Message)),
             answer.Notes);
+    }
+
+    public async Task<PreflightCheck[]> CheckPoolerLoginsAsync(string pooler, string primary, CancellationToken cancellationToken)
+    {
+        var response =
+            await AskAsync(call => client.CheckPoolerLoginsAsync(new() { Pooler = pooler, Primary = primary }, call), cancellationToken);
+        return EngineJson.Read(response.ChecksJson, EngineJson.Default.PreflightCheckArray)
+            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "controller", pooler);
     }
 
     /// <summary>Why the receiver did not take the message; null when it did.</summary>

@@ -24,12 +24,21 @@ internal sealed class GrpcSettingsAgent(string node, SettingsAgent.SettingsAgent
         IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken) =>
         [.. (await agent.ResetAlteredAsync(new() { Names = { names }, DryRun = dryRun }, cancellationToken: cancellationToken)).Names];
 
+    public async Task<ServerLogins?> ReadLoginsAsync(string knownDigest, CancellationToken cancellationToken) =>
+        await ReceiveAsync(agent.ReadLoginsAsync(new() { KnownDigest = knownDigest }, cancellationToken: cancellationToken))
+            is { Length: > 0 } json ? Parse(json, EngineJson.Default.ServerLogins) : null;
+
     private async Task<T> ParseAsync<T>(AsyncUnaryCall<SettingsResponse> call, JsonTypeInfo<T> type)
-        where T : class
+        where T : class => Parse(await ReceiveAsync(call), type);
+
+    private T Parse<T>(string json, JsonTypeInfo<T> type)
+        where T : class => EngineJson.Read(json, type) ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", node);
+
+    private async Task<string> ReceiveAsync(AsyncUnaryCall<SettingsResponse> call)
     {
         try
         {
-            return EngineJson.Read((await call).Json, type) ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", node);
+            return (await call).Json;
         }
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {

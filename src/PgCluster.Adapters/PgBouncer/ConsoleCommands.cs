@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>Builds the text of admin console commands.</summary>
@@ -24,4 +26,8 @@ internal static class ConsoleCommands
         return $"{command} "
             + $"{(quoted.Length > MaxArgumentLength && database.All(c => char.IsAsciiLetterOrDigit(c) || c == '_') ? database : quoted)}";
     }
+
+    /// <summary>False for a name that no command can carry. With a wildcard entry, any client can create such a database.</summary>
+    public static bool CanName(string database) => !database.Any(c => char.IsControl(c) || c == '\uFFFD')
+        && Encoding.UTF8.GetByteCount(On("", database).TrimStart()) <= MaxArgumentLength;
 }

@@ -175,7 +175,7 @@ internal sealed partial class PgBouncerConsole
     }
 
     private static List<string> Served(IReadOnlyList<PoolerDatabase> databases) =>
-        [.. databases.Where(database => !database.IsConsole).Select(database => database.Name)];
+        [.. databases.Where(database => !database.IsConsole).Select(database => database.Name).Where(ConsoleCommands.CanName)];
 
     /// <summary>
     /// Returns the prepared connections for a pause. If there are none, opens new ones, verifies admin privileges and reads the list of

@@ -69,6 +69,7 @@ internal sealed partial class PgBouncerConsole
                 || (counts.ClientsWaiting > 0 && ConsoleRows.MayHideGlobalPause(answers[1], answers[2])))
                 && await ConsoleState.IsPausedAsync(console, cancellationToken),
             SharesPort = SharesPort(setup.Settings),
+            HasWildcard = entries.HasWildcard,
             MostServers = ConsoleRows.MostServers(answers[1], answers[2]),
             Replicating = ConsoleRows.Replicating(answers[3]),
             Readers = entries.HasReaders ? await ReadersAsync(console, entries, cancellationToken) : [],

@@ -10,6 +10,7 @@ internal sealed class PgBouncerFile
     private const int MaxIncludeDepth = 10;
 
     private readonly List<PgBouncerEntry> _entries = [];
+    private readonly List<string> _included = [];
     private string _section = "";
 
     private PgBouncerFile()
@@ -18,6 +19,9 @@ internal sealed class PgBouncerFile
 
     /// <summary>The settings, including those after an error.</summary>
     public IReadOnlyList<PgBouncerEntry> Entries => _entries;
+
+    /// <summary>The paths after %include, whether or not the files exist.</summary>
+    public IReadOnlyList<string> Included => _included;
 
     /// <summary>The first error, with file and line; null when there is none.</summary>
     public string? Mistake { get; private set; }
@@ -61,6 +65,7 @@ internal sealed class PgBouncerFile
 
     private void AddIncluded(string path, string file, int line, int depth)
     {
+        _included.Add(path);
         if (depth == MaxIncludeDepth)
         {
             Mistake ??= $"{file}, line {line}: %include is nested too deeply";

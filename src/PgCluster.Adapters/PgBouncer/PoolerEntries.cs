@@ -1,3 +1,5 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
@@ -14,13 +16,20 @@ internal sealed class PoolerEntries
     private const string Wildcard = "*";
 
     private readonly Dictionary<string, string?> _hosts = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, string> _aliases = new(StringComparer.Ordinal);
+    private readonly IReadOnlyList<string> _included;
 
     /// <param name="file">The template, rendered with <see cref="Markers"/>; null to treat every entry as the primary's.</param>
     public PoolerEntries(PgBouncerFile? file)
     {
+        _included = file?.Included ?? [];
         foreach (var entry in file?.Entries.Where(entry => entry.Section == "databases") ?? [])
         {
             _hosts[entry.Name] = entry.Parameter("host");
+            if (entry.Parameter("dbname") is { } database)
+            {
+                _aliases[entry.Name] = database;
+            }
         }
     }
 
@@ -28,10 +37,17 @@ internal sealed class PoolerEntries
     /// True when a pause must not be global. That is not possible if the wildcard follows the primary, because only a global pause holds
     /// the clients of a database that does not exist yet.
     /// </summary>
-    public bool PausesSeparately =>
-        _hosts.Keys.Any(name => !FollowsPrimary(name)) && _hosts.GetValueOrDefault(Wildcard) != Markers.Address.Host;
+    public bool PausesSeparately => _hosts.Keys.Any(name => !FollowsPrimary(name)) && !HasWildcard;
+
+    public bool HasWildcard => _hosts.GetValueOrDefault(Wildcard) == Markers.Address.Host;
 
     public bool HasReaders => _hosts.ContainsValue(Markers.Reader!.Host);
+
+    /// <summary>The server's database for each entry that names one.</summary>
+    public IReadOnlyDictionary<string, string> Aliases => _aliases;
+
+    /// <summary>True when the template leaves the roles and the access rules to the proxy.</summary>
+    public bool FollowsLogins(PoolerConfig pooler) => _included.Contains(ProductionTemplate.LoginsFile(pooler));
 
     /// <summary>Also true for a database that the template does not have: unknown clients are better paused than disconnected.</summary>
     public bool FollowsPrimary(string database) => !TryFind(database, out var host) || host == Markers.Address.Host;

@@ -59,7 +59,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
 
         Queries = new ServerQueries(server, db);
         Settings = settings;
-        Configuration = new ServerConfiguration(server, tracker, settings, managed);
+        Configuration = new ServerConfiguration(server, tracker, settings, managed, new(server, db));
         StandbySource = new StandbySource(
             server, tracker, db, settings, upstreamConfig, restore, leftovers, process, obstacles, probe, inspection, fromBackup);
         Setup = new ServerSetup(server, newServer, survey, new ServerRelease(server, tracker, settings));

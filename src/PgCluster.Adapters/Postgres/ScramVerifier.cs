@@ -12,6 +12,9 @@ internal static class ScramVerifier
 {
     private const int Iterations = 4096;
 
+    // Any role can choose the count of its own verifier.
+    private const int MaxIterations = 1_000_000;
+
     /// <summary>Makes one with a salt of its own.</summary>
     internal static string Of(string password, int iterations = Iterations) => Of(password, RandomNumberGenerator.GetBytes(16), iterations);
 
@@ -27,4 +30,11 @@ internal static class ScramVerifier
             CultureInfo.InvariantCulture,
             $"SCRAM-SHA-256${iterations}:{Convert.ToBase64String(salt)}${Convert.ToBase64String(stored)}:{Convert.ToBase64String(server)}");
     }
+
+    /// <summary>Whether a verifier is that of a password; null if it is not a SCRAM verifier.</summary>
+    internal static bool? Accepts(string verifier, string password) =>
+        verifier.Split('$', ':') is ["SCRAM-SHA-256", var count, var salt, _, _]
+        && int.TryParse(count, CultureInfo.InvariantCulture, out var iterations) && iterations is > 0 and <= MaxIterations
+            ? Of(password, Convert.FromBase64String(salt), iterations) == verifier
+            : null;
 }

@@ -42,7 +42,8 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     // beyond its mask.
     private const string AccessSql = """
         SELECT coalesce(json_agg(json_build_array(type, database, user_name, CASE WHEN netmask IS NULL THEN address
-          ELSE host(address::inet & netmask::inet) || '/' || masklen(inet_merge(netmask::inet | ~netmask::inet, netmask::inet)) END, auth_method = 'reject')), '[]')::text
+          ELSE host(address::inet & netmask::inet) || '/' || masklen(inet_merge(netmask::inet | ~netmask::inet, netmask::inet)) END,
+          auth_method = 'reject', auth_method = 'trust' AND options IS NULL)), '[]')::text
         FROM pg_hba_file_rules WHERE error IS NULL AND type <> 'local'
         """;
 
@@ -118,7 +119,10 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     }
 
     private static HbaLine ToLine(JsonElement row) =>
-        new(row[0].GetString()!, Texts(row[1]), Texts(row[2]), row[3].GetString()!, row[4].GetBoolean());
+        new(row[0].GetString()!, Texts(row[1]), Texts(row[2]), row[3].GetString()!, row[4].GetBoolean())
+        {
+            Trusts = row[5].GetBoolean(),
+        };
 
     private static string[] Texts(JsonElement array) => [.. array.EnumerateArray().Select(e => e.GetString()!)];
 

@@ -25,11 +25,9 @@ internal sealed class StartPrerequisites(
             yield return $"the PostgreSQL user cannot write to {InData("pg_wal")}";
         }
 
-        // A name with @ is an abstract socket.
-        foreach (var directory in Items(await read("unix_socket_directories"))
-            .Where(name => !name.StartsWith('@') && !PathAccess.CanWrite(InData(name), owner)))
+        await foreach (var obstacle in FindUnwritablePathsAsync(dataDirectory, owner, read))
         {
-            yield return $"the PostgreSQL user cannot create a socket in {directory} (unix_socket_directories)";
+            yield return obstacle;
         }
 
         foreach (var setting in await read("ssl") == "on" ? ConfigurationTrial.TlsFiles : [])
@@ -52,6 +50,32 @@ internal sealed class StartPrerequisites(
                 yield return $"the library {library} ({setting}) is not installed";
             }
         }
+    }
+
+    /// <summary>The sockets and log files, which a temporary server creates elsewhere.</summary>
+    internal static async IAsyncEnumerable<string> FindUnwritablePathsAsync(string data, OsAccount? owner, Func<string, Task<string>> read)
+    {
+        // A name with @ is an abstract socket.
+        foreach (var directory in Items(await read("unix_socket_directories")).Where(name => !name.StartsWith('@') && !CanCreateIn(name)))
+        {
+            yield return $"the PostgreSQL user cannot create a socket in {directory} (unix_socket_directories)";
+        }
+
+        if (await read("logging_collector") == "on")
+        {
+            // The server creates log_directory, but neither its parent nor a directory in log_filename.
+            var directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(await read("log_directory"), data));
+            var file = Path.Join(directory, await read("log_filename"));
+            var parent = Path.GetDirectoryName(file)!;
+            if (!parent.Contains('%', StringComparison.Ordinal) && !(Path.Exists(file) ? PathAccess.CanWrite(file, owner)
+                : CanCreateIn(parent == directory && !Path.Exists(directory) ? Path.GetDirectoryName(directory)! : parent)))
+            {
+                yield return $"the PostgreSQL user cannot write to {file} (log_directory and log_filename)";
+            }
+        }
+
+        // With the final slash, a file does not pass for a directory.
+        bool CanCreateIn(string directory) => PathAccess.CanWrite(Path.Combine(data, directory) + "/", owner);
     }
 
     private static bool IsTooOpen(string path) =>

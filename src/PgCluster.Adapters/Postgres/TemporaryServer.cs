@@ -76,7 +76,7 @@ internal sealed class TemporaryServer : IAsyncDisposable
     [
         "-D", DataDirectory, .. PackagedServer.Arguments(PostgresBinaries.ReadMajor(DataDirectory), configFile),
         $"--data_directory={DataDirectory}", $"--hba_file={AccessFile}", $"--ident_file={IdentFile}", $"--external_pid_file={Home}/pid",
-        "--lc_messages=C", "--logging_collector=off", "--log_destination=stderr",
+        "--lc_messages=C", "--log_destination=stderr",
     ];
 
     public ProgramCommand Command(string program, IReadOnlyList<string> arguments) =>
@@ -101,7 +101,7 @@ internal sealed class TemporaryServer : IAsyncDisposable
         var command = Command("postgres",
         [
             .. Arguments(configFile), "--listen_addresses=", $"--unix_socket_directories={Home}", "--unix_socket_permissions=0700",
-            "--archive_mode=off", "--synchronous_standby_names=", .. arguments,
+            "--logging_collector=off", "--archive_mode=off", "--synchronous_standby_names=", .. arguments,
         ]);
         if (Lifetime?.TotalSeconds.ToString(CultureInfo.InvariantCulture) is { } seconds)
         {

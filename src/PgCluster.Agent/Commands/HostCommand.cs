@@ -15,9 +15,13 @@ internal static class HostCommand
         {
             Description = "The name of this host's node. Default: the host name.",
         };
+        var followLogins = new Option<bool>("--follow-logins")
+        {
+            Description = "Let a new pooler follow the roles, databases and access rules of the primary.",
+        };
         var setup = new Command("setup", $"Configures and starts etcd, PgBouncer and the agent from {UnitsConfigFile}. Safe to run again.")
         {
-            node, OperationCommand.DryRun, OperationCommand.Yes,
+            node, followLogins, OperationCommand.DryRun, OperationCommand.Yes,
         };
         setup.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("host setup", async () =>
         {
@@ -29,7 +33,7 @@ internal static class HostCommand
 
             var config = ConfigurationOptions.Load(parsed, UnitsConfigFile).Config;
             var host = new HostRoles(config, config.Node(config.NodeNamed(parsed.GetValue(node) ?? Environment.MachineName)));
-            var operation = new HostSetup(host, Caller.Name, TimeProvider.System);
+            var operation = new HostSetup(host, Caller.Name, TimeProvider.System) { FollowsLogins = parsed.GetValue(followLogins) };
             await operation.PlanAsync(cancellationToken);
             return await new OperationCommand(parsed, operation) { MayBeEmpty = true }.RunAsync(cancellationToken);
         }));

@@ -82,7 +82,7 @@ internal static class SettingsCommand
         var values = new Argument<string[]>("values") { Description = "The values, each as NAME=VALUE.", Arity = ArgumentArity.OneOrMore };
         return new Command("set", "Changes settings on all nodes, and waits until they are in force.") { values, Nodes, NoRestart }
             .Changes(parsed => RequestOf(parsed, parsed.GetValue(values)!.Select(text => text.Split('=', 2) is [var name, var value]
-                ? (name, (string?)value.Trim())
+                ? (name, (string?)(name.EndsWith(' ') ? value.TrimStart() : value))
                 : throw new PgClusterException(
                     Reason.InvalidArgument, "each argument must be NAME=VALUE; put one that contains spaces in quotes"))));
     }
@@ -97,8 +97,11 @@ internal static class SettingsCommand
     private static Command Import()
     {
         var file = new Argument<string>("file") { Description = "The settings file." };
-        return new Command("import", "Applies a settings file, and waits until it is in force.") { file, NoRestart }.Changes(parsed => new()
+        var merge = new Option<bool>("--merge") { Description = "Keep the settings that the file lacks, and skip those of one host." };
+        var command = new Command("import", "Applies a settings file, and waits until it is in force.") { file, merge, NoRestart };
+        return command.Changes(parsed => new()
         {
+            Merge = parsed.GetValue(merge),
             FileText = SettingsPresentation.ReadFile(parsed.GetValue(file)!),
             NoRestart = parsed.GetValue(NoRestart),
         });

@@ -59,7 +59,7 @@ internal sealed class NodeServices(
             .. ofManager,
             PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
             Failover.BindService(pgcm),
-            Diagnostics.BindService(new DiagnosticsService(config, self, time)),
+            Diagnostics.BindService(new DiagnosticsService(config, self, parts.Poolers, _ => Task.FromResult(Peers), time)),
         ]);
         _checks = new(token => ClusterConnection.CheckOnceAsync(loaded, time, token), time, logs.CreateLogger<CheckGauges>());
         var health = new HealthGauges(Health, Consensus, config);

@@ -2,8 +2,10 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
@@ -95,12 +97,17 @@ internal static partial class ProxyHost
         }
 
         var log = logs.CreateLogger(typeof(ProxyHost));
+        var logins = new LoginFollower(config, pooler, template, console, token => FindPrimaryAsync(follower, sites, token), time, log)
+        {
+            Changed = report.Wake,
+        };
         var readers = new ReaderStream(config, pooler, token => ObserveAsync(template, sites, token), time, log);
         if (kept.Length > 0)
         {
             server.Serve(
                 DaemonKeeper.BindService(new DaemonKeeperService(handoff)), PoolerKeeper.BindService(new PoolerKeeperService(kept)),
-                Diagnostics.BindService(new DiagnosticsService(config, null, time)));
+                Diagnostics.BindService(
+                    new DiagnosticsService(config, null, kept, async token => (await sites.NowAsync(token)).Peers, time)));
         }
 
         if (pooler.Http is not null)
@@ -125,9 +132,11 @@ internal static partial class ProxyHost
                 readers.AddTo(stream.ReadAllAsync(stop.Token).AsWantedTargets(config.Etcd.PrimaryKey, CancellationToken.None), stop.Token),
                 stop.Token),
             watch.RunAsync(stop.Token),
+            new LoopRunner(time, error => LogLoopFailed(log, error)).RunAsync([("logins", logins.RunAsync)], stop.Token),
             sites.TrackAsync(warning => LogManagerSilent(log, silence = warning), stop.Token),
             report.RunAsync(
-                () => Describe(pooler.Name, follower.State, watch.Mistake ?? follower.State.Complaint), stop.Token, attempt.Asked),
+                () => Describe(pooler.Name, follower.State, watch.Mistake ?? follower.State.Complaint, logins.Revision),
+                stop.Token, attempt.Asked),
             .. kept.Select(k => ControlledPoolers.ServeAsync(k, config, store, time, logs, stop.Token, attempt.Asked)),
         ];
         try
@@ -150,12 +159,26 @@ internal static partial class ProxyHost
         return hasReaders ? [.. (await site!.Observer.ObserveNodesAsync(cancellationToken)).Select(n => n.Node)] : null;
     }
 
-    private static string Describe(string pooler, PoolerFollowerState state, string? mistake) =>
+    /// <summary>Reads the members only for an unknown address, so that the logins are updated while etcd is down.</summary>
+    private static async Task<ISettingsAgent?> FindPrimaryAsync(PoolerFollower follower, ClusterSites sites, CancellationToken token)
+    {
+        return follower.State.Target is null ? null : Find(sites.Last) ?? Find(await sites.NowAsync(token));
+
+        ISettingsAgent? Find(ClusterSite site) =>
+            site.Config.Nodes.FirstOrDefault(n => new PrimaryAddress(n.Host, n.Port) == follower.State.Target?.Address) is { } node
+                ? site.Peers.Settings(node.Name)
+                : null;
+    }
+
+    private static string Describe(string pooler, PoolerFollowerState state, string? mistake, long? loginRevision) =>
         new ProxyReport(
             pooler, state.Revision, state.Target?.Address.ToString(), state.LastError, ProductVersion.Text, state.Rehearsed,
-            state.Objection, mistake)
+            state.Objection, mistake, loginRevision)
             .ToJson();
 
     [LoggerMessage(2032, LogLevel.Warning, "{Warning}")]
     private static partial void LogManagerSilent(ILogger logger, string warning);
+
+    [LoggerMessage(2702, LogLevel.Error, "Unexpected error in the proxy")]
+    private static partial void LogLoopFailed(ILogger logger, Exception error);
 }

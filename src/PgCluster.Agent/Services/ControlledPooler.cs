@@ -30,6 +30,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
         _console = OpenConsole(pooler, time, TemplateOf(config, pooler));
         _restart = new PgBouncerRestart(
             config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
+        Logins = new(config, pooler, TemplateOf(config, pooler), _console, time);
         _logger = logs.CreateLogger<ControlledPooler>();
         Keeper = new PauseLeases(pooler.Name, _console, time, logs.CreateLogger<PauseLeases>());
         var identity = new PoolerIdentity(
@@ -40,6 +41,8 @@ internal sealed class ControlledPooler : IAsyncDisposable
     public PoolerConfig Config { get; }
 
     public PauseLeases Keeper { get; }
+
+    public LoginCheck Logins { get; }
 
     /// <param name="template">Says which databases follow the primary; null if all do.</param>
     public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time, PoolerTemplate? template = null) =>

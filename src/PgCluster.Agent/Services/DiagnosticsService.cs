@@ -1,9 +1,13 @@
+using System.Text.Json;
 using Grpc.Core;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Notifications;
+using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;
@@ -11,20 +15,37 @@ namespace PgCluster.Agent.Services;
 /// <summary>
 /// What only this machine can say: of its certificates, its logs, and its way to the receivers. A proxy has no <paramref name="node"/>.
 /// </summary>
-internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node, TimeProvider time) : Diagnostics.DiagnosticsBase
+internal sealed class DiagnosticsService(
+    ClusterConfig config, NodeConfig? node, IReadOnlyList<ControlledPooler> poolers,
+    Func<CancellationToken, Task<GrpcClusterPeers>> peers, TimeProvider time) : Diagnostics.DiagnosticsBase
 {
     private NodeConfig Self =>
         node ?? throw new PgClusterException(Reason.NotSupportedHere, "a proxy does not support this call; send it to a node's agent");
 
-    public override Task<GetCertificatesResponse> GetCertificates(GetCertificatesRequest request, ServerCallContext context) =>
-        Task.FromResult(new GetCertificatesResponse
+    public override async Task<GetCertificatesResponse> GetCertificates(GetCertificatesRequest request, ServerCallContext context)
+    {
+        var ports = new ServedCertificates(config.Failover.HealthCheckTimeout / 2, time);
+        var served = await Task.WhenAll(poolers.Select(p => (Program: CertificateExpiry.PgBouncer, p.Config.Host, p.Config.Port))
+            .Concat(node is null ? [] : [(Program: CertificateExpiry.Postgres, node.Host, node.Port)])
+            .Select(port => ports.OfPostgresAsync(port.Program, new(port.Host, port.Port), context.CancellationToken)));
+        return new()
         {
             Files =
             {
-                CertificateFiles.Read(config).Select(
+                CertificateFiles.Read(config).Concat(served.OfType<CertificateExpiry>()).Select(
                     f => new CertificateFile { Option = f.Option, ExpiresUnixMs = f.At.ToUnixTimeMilliseconds(), Problem = f.Problem })
             },
-        });
+        };
+    }
+
+    public override async Task<CheckPoolerLoginsResponse> CheckPoolerLogins(CheckPoolerLoginsRequest request, ServerCallContext context)
+    {
+        var pooler = poolers.FirstOrDefault(p => p.Config.Name == request.Pooler)
+            ?? throw new PgClusterException(Reason.PoolerNotFound, $"this process does not control a pooler named {request.Pooler}");
+        var checks =
+            await pooler.Logins.RunAsync((await peers(context.CancellationToken)).Settings(request.Primary), context.CancellationToken);
+        return new() { ChecksJson = JsonSerializer.Serialize(checks, EngineJson.Default.PreflightCheckArray) };
+    }
 
     // On a thread of its own: those of the pool renew the lease.
     public override Task<GetLogResponse> GetLog(GetLogRequest request, ServerCallContext context) =>

@@ -24,5 +24,10 @@ internal sealed class SettingsAgentService(ISettingsAgent agent) : SettingsAgent
     public override async Task<ResetAlteredResponse> ResetAltered(ResetAlteredRequest request, ServerCallContext context) =>
         new() { Names = { await agent.ResetAlteredAsync(request.Names, request.DryRun, context.CancellationToken) } };
 
+    public override async Task<SettingsResponse> ReadLogins(ReadLoginsRequest request, ServerCallContext context) =>
+        await agent.ReadLoginsAsync(request.KnownDigest, context.CancellationToken) is { } logins
+            ? Respond(logins, EngineJson.Default.ServerLogins)
+            : new();
+
     private static SettingsResponse Respond<T>(T value, JsonTypeInfo<T> type) => new() { Json = JsonSerializer.Serialize(value, type) };
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Hosts;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -124,7 +125,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
         }
 
         HostStep("services", "configure and start etcd, PgBouncer and the agent (pgcluster host setup)", StepTimeout,
-            (host, token) => Ssh(host.Target).RunAsync(HostScripts.Setup(host.Name), token));
+            (host, token) => Ssh(host.Target).RunAsync(HostScripts.Setup(host.Name, followsLogins: !request.Adopt), token));
         Step("initialize", request.Adopt ? "adopt the running servers without a restart" : "create the primary and its standbys",
             Names, InstallTimeout, token => ConnectedAsync(InitializeAsync, token));
         if (!request.Adopt)
@@ -193,7 +194,9 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
             var checks = await cluster.CheckAsync(cancellationToken);
             Warnings = [.. checks.Where(check => check.Status == CheckStatus.Warning)];
             var open = checks.FirstOrDefault(check => check.Status == CheckStatus.Failed)
-                ?? (Time.GetElapsedTime(began) < WarningsSettle && Warnings is [var warning, ..] ? warning : null);
+                ?? (Time.GetElapsedTime(began) < WarningsSettle
+                    ? Warnings.FirstOrDefault(w => w.Name != BackupCheckup.Configured)
+                    : null);
             return open is null ? null : new PgClusterException(open.Reason, open.InOneLine());
         }, cancellationToken);
         return Warnings.Count == 0 ? "no warnings" : $"warnings: {string.Join(", ", Warnings.Select(check => check.Name))}";

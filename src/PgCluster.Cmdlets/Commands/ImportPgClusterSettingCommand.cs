@@ -14,6 +14,10 @@ public sealed class ImportPgClusterSettingCommand : SettingsCmdlet
     [ValidateNotNullOrEmpty]
     public string Path { get; set; } = "";
 
+    /// <summary>Keeps the settings that the file lacks, and skips its lines that belong to one host, such as <c>port</c>.</summary>
+    [Parameter]
+    public SwitchParameter Merge { get; set; }
+
     /// <inheritdoc cref="SetPgClusterSettingCommand.NoRestart"/>
     [Parameter]
     public SwitchParameter NoRestart { get; set; }
@@ -22,6 +26,6 @@ public sealed class ImportPgClusterSettingCommand : SettingsCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var text = SettingsPresentation.ReadFile(await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path)));
-        await ChangeAsync(Client, new() { FileText = text, NoRestart = NoRestart }, pipeline, cancellationToken);
+        await ChangeAsync(Client, new() { FileText = text, Merge = Merge, NoRestart = NoRestart }, pipeline, cancellationToken);
     }
 }

@@ -47,6 +47,7 @@ internal sealed class PatroniAdoption(ClusterScope cluster, ClusterConfig file, 
         PreflightCheck[] checks =
         [
             .. PatroniAdoptionChecks.Run(_patroni, Adopted.Config, system),
+            .. PatroniAdoptionChecks.Options(_patroni.Settings, Adopted.Config),
             .. VersionChecks.CurrentAgents(facts.Nodes.Select(n => (n.Name, n.Survey?.AgentVersion)), "inherit Patroni's options"),
             .. assessed.Checks,
         ];
@@ -195,6 +196,8 @@ internal sealed class PatroniAdoption(ClusterScope cluster, ClusterConfig file, 
         var report = operation.Plan.HasNothingToDo ? null : await operation.RunAsync(null, cancellationToken);
         return report?.Error is { } error
             ? throw new PgClusterException(report.ErrorReason ?? Reason.NeedsOperator, $"{error} (operation {report.Id})")
-            : report is null ? "there was nothing to do" : $"operation {report.Id}";
+            : report is null ? "there was nothing to do"
+            : string.Join("; ", operation.Plan.Checks.Where(check => check.Name == "SettingsImport").SelectMany(check => check.Objects)
+                .Select(setting => $"{setting} differs between the nodes").Prepend($"operation {report.Id}"));
     }
 }

@@ -11,7 +11,10 @@ namespace PgCluster.Engine.Patroni;
 internal sealed record PatroniFacts(string Name, PatroniCluster Cluster, PatroniSettings Settings, string? SystemIdentifier)
 {
     public InheritedOptions Options =>
-        new(Settings.Synchronous.Mode, Settings.Synchronous.Standbys, Settings.Synchronous.Method, Settings.PhysicalSlots);
+        new(Settings.Synchronous.Mode, Settings.Synchronous.Standbys, Settings.Synchronous.Method, ExternalSlots);
+
+    /// <summary>A permanent slot with a member's name is that member's slot. After the adoption, nothing would read it.</summary>
+    public IReadOnlyList<string> ExternalSlots => [.. Settings.PhysicalSlots.Except(Cluster.Members.Select(member => member.Slot))];
 
     /// <summary>The members that are on record, with Patroni's tags and options added.</summary>
     public Members Over(Members stored, string actor) => stored with
@@ -48,7 +51,7 @@ internal static class PatroniAdoptionChecks
                 $"under Patroni, replication is {theirs}; with the configuration file, it is {ours}",
                 "remove [synchronous] from the file on every node to keep Patroni's mode");
 
-        var lost = patroni.Settings.PhysicalSlots.Except(config.Rejoin.ExternalSlots).ToArray();
+        var lost = patroni.ExternalSlots.Except(config.Rejoin.ExternalSlots).ToArray();
         yield return lost.Length == 0
             ? new("PatroniSlots", CheckStatus.Passed, "the agents maintain every permanent physical slot")
             : new("PatroniSlots", CheckStatus.Failed, $"rejoin.external_slots lacks these permanent slots of Patroni: {Sorted(lost)}",
@@ -72,6 +75,31 @@ internal static class PatroniAdoptionChecks
             yield return new("PatroniTags", CheckStatus.Failed, $"with Patroni's tags and options, {violation.Message}",
                 "change the tags or the configuration file first", Reason.InvalidConfiguration);
         }
+    }
+
+    /// <summary>Lists what changes, because the agents take these options from the configuration file.</summary>
+    public static IEnumerable<PreflightCheck> Options(PatroniSettings patroni, ClusterConfig config)
+    {
+        const string Name = "PatroniOptions";
+        if (patroni.Failsafe && !config.Leader.Failsafe)
+        {
+            yield return new(
+                Name, CheckStatus.Warning, "Patroni has failsafe_mode, but leader.failsafe is false: an outage of etcd will stop writes",
+                "set leader.failsafe = true on every node first");
+        }
+
+        if (patroni.MaximumLag != config.Failover.DataLossLimit)
+        {
+            yield return new(Name, CheckStatus.Warning,
+                string.Create(CultureInfo.InvariantCulture,
+                    $"maximum_lag_on_failover is {patroni.MaximumLag} bytes, but max_data_loss is {config.Failover.DataLossLimit}"),
+                "to keep Patroni's limit, set failover.max_data_loss on every node first");
+        }
+
+        yield return new(Name, CheckStatus.Warning,
+            "Patroni's leader key, REST API and callbacks will no longer be available"
+                + (patroni.Others.Count > 0 ? $", and these options will not apply: {string.Join(", ", patroni.Others)}" : ""),
+            "first reconfigure the programs that use them, such as vip-manager and HAProxy");
     }
 
     private static string Sorted(IEnumerable<string> names) => string.Join(", ", names.Order(StringComparer.Ordinal));

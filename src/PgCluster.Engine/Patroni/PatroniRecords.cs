@@ -32,6 +32,11 @@ internal sealed record PatroniMember(string Name, string Role, string State, Hos
 
     public bool IsSynchronous => Role is "sync_standby" or "quorum_standby";
 
+    /// <summary>The name of the replication slot that Patroni keeps for the member.</summary>
+    public string Slot => string.Concat(Name.ToLowerInvariant().SelectMany(c => char.IsAsciiLetterOrDigit(c) ? $"{c}"
+        : c is '_' or '-' or '.' ? "_"
+        : string.Create(CultureInfo.InvariantCulture, $"u{(int)c:0000}")).Take(63));
+
     /// <summary>The member with its addresses and tags; null without both addresses.</summary>
     public MemberRecord? Record => Server is null || Api is null
         ? null
@@ -50,12 +55,33 @@ internal sealed record PatroniMember(string Name, string Role, string State, Hos
 internal sealed record PatroniSettings(
     SynchronousConfig Synchronous, IReadOnlyList<string> PhysicalSlots, IReadOnlyList<string> LogicalSlots, bool IsStandbyCluster)
 {
+    private const long DefaultMaximumLag = 1 << 20;
+
+    // Patroni uses the first of them that is not empty.
+    private static readonly string[] SlotKeys = ["permanent_replication_slots", "permanent_slots", "slots"];
+
+    private static readonly string[] UpstreamKeys = ["host", "port", "restore_command"];
+
+    private static readonly string[] TranslatedKeys =
+    [
+        "failsafe_mode", "maximum_lag_on_failover", "pause", "postgresql", "synchronous_mode", "synchronous_mode_strict",
+        "synchronous_node_count",
+    ];
+
+    public bool Failsafe { get; init; }
+
+    /// <summary>maximum_lag_on_failover, in bytes.</summary>
+    public long MaximumLag { get; init; }
+
+    /// <summary>The keys that an adoption neither inherits nor compares, each with its value if that is a scalar.</summary>
+    public IReadOnlyList<string> Others { get; init; } = [];
+
     public bool IsSynchronous => Synchronous.Mode != SynchronousMode.Manual;
 
     public static PatroniSettings Parse(JsonElement json)
     {
         var isQuorum = string.Equals(json.Text("synchronous_mode"), "quorum", StringComparison.OrdinalIgnoreCase);
-        var slots = json.Child("slots").Properties().ToLookup(
+        var slots = SlotKeys.Select(key => json.Child(key).Properties()).FirstOrDefault(found => found.Any(), []).ToLookup(
             slot => slot.Value.Text("type") == "logical" || slot.Value.Text("plugin") is not null, slot => slot.Name);
         var synchronous = new SynchronousConfig
         {
@@ -65,7 +91,13 @@ internal sealed record PatroniSettings(
         };
         return new(
             isQuorum || json.Flag("synchronous_mode") ? synchronous : new(), [.. slots[false]], [.. slots[true]],
-            json.Child("standby_cluster").Properties().Any());
+            UpstreamKeys.Any(key => json.Child("standby_cluster").Text(key) is { Length: > 0 }))
+        {
+            Failsafe = json.Flag("failsafe_mode"),
+            MaximumLag = json.Number("maximum_lag_on_failover") ?? DefaultMaximumLag,
+            Others = [.. json.Properties().Select(key => key.Name).Except([.. SlotKeys, .. TranslatedKeys]).Order(StringComparer.Ordinal)
+                .Select(key => json.Text(key) is { } value ? $"{key} = {value}" : key)],
+        };
     }
 }
 

@@ -15,15 +15,19 @@ internal static class PatroniTags
     // Patroni's default for both priorities is 1 and PgCluster's is 0. In Patroni, 0 excludes the member.
     public static MemberRecord Translate(JsonElement tags) => new()
     {
-        NoFailover = tags.Flag("nofailover") || tags.Number("failover_priority") <= 0 ? true : null,
+        NoFailover = Excludes(tags, "nofailover", "failover_priority"),
         Weight = Priority(tags.Number("failover_priority")),
-        NoSync = tags.Flag("nosync") || tags.Number("sync_priority") <= 0 ? true : null,
+        NoSync = Excludes(tags, "nosync", "sync_priority"),
         SyncPriority = Priority(tags.Number("sync_priority")),
         ReplicateFrom = tags.Text("replicatefrom") is { Length: > 0 } upstream ? [upstream] : null,
         CloneFrom = tags.Flag("clonefrom") ? true : null,
         NoLoadBalance = tags.Flag("noloadbalance") ? true : null,
         Tags = Labels(tags) is { Length: > 0 } labels ? labels : null,
     };
+
+    /// <summary>An explicit flag takes precedence over the priority.</summary>
+    private static bool? Excludes(JsonElement tags, string flag, string priority) =>
+        (tags.Text(flag) is null ? tags.Number(priority) <= 0 : tags.Flag(flag)) ? true : null;
 
     private static int? Priority(long? priority) => priority > 1 ? (int)Math.Min(priority.Value - 1, int.MaxValue) : null;
 

@@ -74,6 +74,7 @@ internal sealed class PoolerProbe(
             Obstacle = ObstacleOf(sight),
             PointsTo = Join(served.Select(Target)),
             Databases = [.. served.Select(database => database.Name)],
+            HasWildcard = sight.HasWildcard,
             ReadsFrom = Join(sight.Readers.Select(Target)),
             ReadDatabases = served
                 .Join(sight.Readers.DistinctBy(r => r.Database), d => d.Database, r => r.Database, (d, r) => (d.Name, Reader: r.Name))

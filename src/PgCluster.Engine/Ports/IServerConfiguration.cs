@@ -24,4 +24,7 @@ internal interface IServerConfiguration
 
     /// <summary>ALTER SYSTEM RESET for a server that is down. Returns the settings that postgresql.auto.conf had.</summary>
     Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken);
+
+    /// <summary>Reads who may log in to the primary.</summary>
+    Task<ServerLogins> ReadLoginsAsync(IReadOnlyList<string> excludedRoles, CancellationToken cancellationToken);
 }

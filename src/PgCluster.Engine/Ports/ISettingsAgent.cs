@@ -19,4 +19,7 @@ internal interface ISettingsAgent
 
     /// <inheritdoc cref="IServerConfiguration.ResetAlteredAsync"/>
     Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken);
+
+    /// <summary>Reads who may log in to the primary; null when the result has this <see cref="ServerLogins.Digest"/>.</summary>
+    Task<ServerLogins?> ReadLoginsAsync(string knownDigest, CancellationToken cancellationToken);
 }

@@ -13,7 +13,10 @@ internal static class RestartRule
     /// <summary>Orders the chosen nodes.</summary>
     /// <param name="nodes">Every node that responds. Nodes that are not restarted must also tolerate the new values.</param>
     /// <param name="chosen">The nodes to restart.</param>
-    public static RestartSequence Decide(IReadOnlyList<RestartNode> nodes, IReadOnlyCollection<string> chosen)
+    /// <param name="mayRepeat">
+    /// True to restart the standbys twice if one limit rises and another falls. The first time, their agents keep the falling one.
+    /// </param>
+    public static RestartSequence Decide(IReadOnlyList<RestartNode> nodes, IReadOnlyCollection<string> chosen, bool mayRepeat = false)
     {
         RestartNode[] standbys =
         [
@@ -30,7 +33,15 @@ internal static class RestartRule
         }
 
         RestartNode[] reversed = [.. last, .. standbys];
-        return last.Length > 0 && FirstShortage(nodes, primary, reversed) is null
+        var canLead = last.Length > 0 && FirstShortage(nodes, primary, reversed) is null;
+        if (mayRepeat && !canLead && last.Length > 0
+            && nodes.All(n => StandbyLimits.Compare(n.LimitsWhen(chosen.Contains(n.Name)), last[0].LimitsWhen(restarted: true)).Count == 0))
+        {
+            var why = $"a second time, because {shortage.Value.Setting} can be lowered only after the primary's";
+            return new([.. Explain(natural, null).Nodes, .. standbys.Select(n => (n.Name, why))], null);
+        }
+
+        return canLead
             ? Explain(reversed, $"{shortage.Value.Setting} is being lowered, and a standby must not have a lower value than its primary")
             : new RestartSequence([.. natural.Select(n => (n.Name, ""))], shortage.Value.Text);
     }

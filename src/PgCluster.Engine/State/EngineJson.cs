@@ -59,6 +59,8 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(SettingsRecord))]
 [JsonSerializable(typeof(SettingsRevision))]
 [JsonSerializable(typeof(SettingsTrial))]
+[JsonSerializable(typeof(ServerLogins))]
+[JsonSerializable(typeof(PreflightCheck[]))]
 [JsonSerializable(typeof(NodeConfiguration))]
 [JsonSerializable(typeof(IReadOnlyDictionary<string, ServerSetting>))]
 internal sealed partial class EngineJson : JsonSerializerContext

@@ -25,13 +25,12 @@ internal static class ProductionTls
             "the poolers have read the template",
             async () =>
                 (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.Settings?.MaxClientConnections == ProductionTemplate.MaxClients));
+        await lab.UntilPoolersFollowAsync();
 
         async Task ReplaceAsync(PoolerConfig pooler)
         {
             var running = PgBouncerFile.Read(await File.ReadAllTextAsync(pooler.ConfigFile, Token), pooler.ConfigFile).Entries;
-            File.CreateSymbolicLink(ProductionTemplate.AuthFile(pooler), running.Single(e => e.Name == "auth_file").Value);
-            await File.WriteAllTextAsync(
-                ProductionTemplate.HbaFile(pooler), "local all all scram-sha-256\nhostssl all all 127.0.0.1/32 scram-sha-256\n", Token);
+            LoginFiles.Initial(config, pooler).Write();
 
             // The playground finds its PgBouncer by the pidfile.
             var pidFile = $"pidfile = {running.Single(e => e.Name == "pidfile").Value}\n";
@@ -41,6 +40,11 @@ internal static class ProductionTls
                 pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, PgBouncerServer.Version) + pidFile, Token);
         }
     }
+
+    public static Task UntilPoolersFollowAsync(this ClusterLab lab) => Poll.UntilAsync(
+        "the poolers have the primary's logins",
+        async () => (await lab.Cluster.CheckAsync(Token)).Count(c => c is { Name: LoginCheck.Name, Status: CheckStatus.Passed })
+            == lab.Config.Poolers.Count);
 
     /// <summary>Sets ssl = on in every server, and returns when each accepts a TLS connection.</summary>
     public static async Task TurnOnSslAsync(this ClusterLab lab)

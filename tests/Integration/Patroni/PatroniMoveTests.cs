@@ -65,6 +65,7 @@ public sealed class PatroniMoveTests(ProductionPatroniLab lab) : IClassFixture<P
             ["pg01  False False", "pg02 dc=east True False", "pg03 dc=west False True"],
             (await native.GetNodesAsync(Token)).Select(n => $"{n.Name} {string.Join(',', n.Tags)} {n.CloneFrom} {n.NoLoadBalance}"));
         Assert.Contains("7MB", await native.Settings.ExportAsync(1, Token), StringComparison.Ordinal);
+        Assert.Empty(await native.Settings.CompareAsync(null, Token));
         Assert.NotEqual("", await lab.SqlAsync(primary, "SHOW synchronous_standby_names"));
         await EachAsync(node => Poll.UntilAsync(
             $"{node} has the permanent slot and the agents' slots",

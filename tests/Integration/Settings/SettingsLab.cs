@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Settings;
 
 /// <summary>A cluster whose settings the tests manage. Its lock expires soon after the holder has died.</summary>
-public sealed class SettingsLab : ClusterLab
+public class SettingsLab : ClusterLab
 {
     internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 

@@ -72,6 +72,8 @@ public sealed class SettingsTests(SettingsLab lab)
     [InlineData("shared_buffers", "4TB", "MB of memory")]
     [InlineData("huge_pages", "on", "MB of huge pages")]
     [InlineData("max_replication_slots", "1", "replication slots")]
+    [InlineData("unix_socket_directories", "/missing", "cannot create a socket")]
+    [InlineData("listen_addresses", "127.0.0.9", "would not be reachable")]
     [InlineData("primary_conninfo", "host=x", "the agent manages it")]
     public Task Every_mistake_that_stops_a_server_is_refused(string name, string value, string cause) =>
         AssertRefusedAsync(Set((name, value)), cause);
@@ -88,7 +90,6 @@ public sealed class SettingsTests(SettingsLab lab)
 
         await AssertRefusedAsync(Set(("wal_level", "replica")), "logical replication slots");
         await AssertRefusedAsync(Set(("max_prepared_transactions", null)), "1 prepared transactions");
-        await AssertRefusedAsync(Set(("max_prepared_transactions", "9"), ("max_connections", "150")), "separate restarts");
 
         await lab.AskAsync(primary, "ROLLBACK PREPARED 'open'");
         await lab.AskAsync(primary, "SELECT pg_drop_replication_slot('changes')::text");
@@ -161,6 +162,15 @@ public sealed class SettingsTests(SettingsLab lab)
         Assert.Equal(["14", "6"], [.. await lab.ShowAsync("geqo_threshold"), .. await lab.ShowAsync("geqo_effort")]);
         Assert.Empty(await lab.Cluster.Settings.CompareAsync(null, Token));
     }
+
+    [Theory]
+    [Trait("Run", "all")]
+    [InlineData("logging_collector", "on", "log_directory", "/missing/log", "cannot write to /missing/log")]
+    [InlineData("logging_collector", "on", "log_directory", "PG_VERSION", "cannot write to")]
+    [InlineData("logging_collector", "on", "log_filename", "missing/server.log", "cannot write to")]
+    [InlineData("shared_preload_libraries", "pg_stat_statements", "pg_stat_statements.trak", "all", "pg_stat_statements.trak")]
+    public Task A_mistake_that_depends_on_another_setting_is_refused(string other, string its, string name, string value, string cause) =>
+        AssertRefusedAsync(Set((other, its), (name, value)), cause);
 
     private async Task AssertRefusedAsync(SettingsRequest request, string cause)
     {

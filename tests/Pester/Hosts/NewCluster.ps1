@@ -34,6 +34,14 @@ ssh pg01 ip route add 10.0.9.1 dev eth0
 ip route add 10.0.0.11 dev br0 src 10.0.9.1
 $seen.Stranger = & { $PSNativeCommandUseErrorActionPreference = $false; "$(psql -XAtc 'SELECT 1' (Split-Uri $uri).pg01 2>&1)" }
 ip route delete 10.0.0.11
+$seen.NoBackups = "$((Test-PgCluster -Detailed | Where-Object Name -EQ BackupConfigured).Status)"
+
+"CREATE ROLE crm LOGIN PASSWORD 'x'; CREATE DATABASE crm OWNER crm;" | ssh (Get-PgCluster).Primary 'cd /; runuser -u postgres -- psql -Xq'
+Wait-Healthy
+$crm = (Split-Uri $uri).Values -replace '//app@', '//crm:x@' -replace '/shop\?', '/crm?'
+$seen.SecondDatabase = $crm | ForEach-Object { psql -XAtc 'SELECT current_database()' $_ }
+$null = Add-PgClusterAccess 'host crm crm 10.0.0.1/32 reject' -Confirm:$false
+$seen.Rejected = & { $PSNativeCommandUseErrorActionPreference = $false; $crm | ForEach-Object { "$(psql -XAtc 'SELECT 1' $_ 2>&1)" } }
 
 $seen.Reboots = @(Measure-Reboot pg01, pg02, pg03 $uri -AsPrimary)
 $seen.Reboots += @(Measure-Reboot (Get-PgClusterNode | Where-Object Role -EQ Standby)[0].Name $uri)

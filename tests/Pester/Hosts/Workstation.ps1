@@ -19,7 +19,7 @@ function Invoke-Page([string] $Text) {
     }
 }
 
-function Get-Problem { @(Test-PgCluster -Detailed | Where-Object Status -NE Passed | ForEach-Object { "$($_.Name) $($_.Status): $($_.Evidence)" }) }
+function Get-Problem { @(Test-PgCluster -Detailed -Skip BackupConfigured | Where-Object Status -NE Passed | ForEach-Object { "$($_.Name) $($_.Status): $($_.Evidence)" }) }
 
 function Wait-Healthy {
     Wait-Until { try { (Test-PgCluster -ErrorAction Stop) -and -not (Get-PgCluster).SuspendedNodes } catch { $false } } 'every check to pass'

@@ -27,6 +27,9 @@ internal sealed class ConfigurationPort(ServerAccess access) : IServerConfigurat
         return new(loaded.Revision, Describe(loaded, postmaster.SharedBuffers), "");
     }
 
+    public Task<ServerLogins> ReadLoginsAsync(IReadOnlyList<string> excludedRoles, CancellationToken cancellationToken) =>
+        throw new PgClusterException(Reason.NotSupportedHere, "the simulator has no roles");
+
     public async Task<SettingsTrial> TryAsync(ManagedFiles files, CancellationToken cancellationToken)
     {
         await Task.Delay(access.Server.Takes(100, 500), access.Caller.Clock, cancellationToken);

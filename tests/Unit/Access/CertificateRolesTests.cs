@@ -52,10 +52,10 @@ public sealed class CertificateRolesTests
     public void Every_method_has_its_role()
     {
         var expected = """
-            Reader BackupAgent/SurveyBackups DaemonKeeper/ListDaemons Diagnostics/GetCertificates NodeAgent/GetActivity NodeAgent/GetStatus NodeAgent/InspectServer PoolerKeeper/GetLinkedClients PoolerKeeper/GetPooler
+            Reader BackupAgent/SurveyBackups DaemonKeeper/ListDaemons Diagnostics/CheckPoolerLogins Diagnostics/GetCertificates NodeAgent/GetActivity NodeAgent/GetStatus NodeAgent/InspectServer PoolerKeeper/GetLinkedClients PoolerKeeper/GetPooler
             Operator, a look BackupAgent/GetRecovery BackupAgent/SurveyRestore Diagnostics/GetLog NodeAgent/GetOpenTransactions NodeAgent/GetSessions NodeAgent/GetUnloggedTables NodeAgent/InspectRejoin NodeAgent/Survey NodeAgent/WaitForReplay OperationHost/WatchOperation PacemakerAgent/SimulateMove PoolerKeeper/ConfirmTarget PoolerKeeper/GetBusyServers PoolerKeeper/PreparePause SettingsAgent/ReadSettings
             Operator BackupAgent/CompleteRestore BackupAgent/DiscardRecovery BackupAgent/ReadLostWrites BackupAgent/RemoveBackup BackupAgent/ReplaceCluster BackupAgent/StartRecovery DaemonKeeper/OrderDaemon Diagnostics/TestNotification NodeAgent/AdjustRoles NodeAgent/Adopt NodeAgent/BeginServer NodeAgent/CancelJob NodeAgent/Checkpoint NodeAgent/DiscardServer NodeAgent/Follow NodeAgent/MakeServer NodeAgent/Prewarm NodeAgent/Promote NodeAgent/Rejoin NodeAgent/RestartPrimary NodeAgent/RestartServer NodeAgent/StartServer NodeAgent/StopActivity NodeAgent/StopPrimary NodeAgent/StopServer NodeAgent/TerminateSessions OperationHost/CancelOperation OperationHost/StartOperation PacemakerAgent/ClearMove PacemakerAgent/Move PacemakerAgent/SetStandby PacemakerAgent/Settle PacemakerAgent/WaitForPromotion PoolerKeeper/DropStrays PoolerKeeper/Pause PoolerKeeper/RestartPooler PoolerKeeper/Resume SettingsAgent/ConfirmSettings SettingsAgent/ResetAltered SettingsAgent/TrySettings
-            Member BackupAgent/ListWal BackupAgent/ReadWal LeaseGrantor/GetRevokedGrant LeaseGrantor/RenewGrant NodeAgent/Vote NodeAgent/Vouch
+            Member BackupAgent/ListWal BackupAgent/ReadWal LeaseGrantor/GetRevokedGrant LeaseGrantor/RenewGrant NodeAgent/Vote NodeAgent/Vouch SettingsAgent/ReadLogins
             """;
         var methods = AgentReflection.Descriptor.Services.SelectMany(s => s.Methods)
             .ToLookup(Described, m => $"{m.Service.Name}/{m.Name}", StringComparer.Ordinal);

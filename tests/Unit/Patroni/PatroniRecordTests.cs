@@ -66,6 +66,26 @@ public sealed class PatroniRecordTests
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void The_configuration_is_interpreted_as_Patroni_does()
+    {
+        var settings = PatroniSettings.Parse(JsonElement.Parse("""
+            {"slots": {"old": {}}, "permanent_slots": {"barman": {}, "db_1_east": {}}, "standby_cluster": {"create_replica_methods": []}}
+            """));
+        var cluster = PatroniCluster.Parse(JsonElement.Parse("""
+            {"members": [{"name": "DB-1.east", "tags": {"nofailover": false, "failover_priority": 0}}]}
+            """));
+
+        Assert.Equal(["barman"], new PatroniFacts("c", cluster, settings, null).Options.ExternalSlots);
+        Assert.Equal((false, null), (settings.IsStandbyCluster, cluster.Members[0].Tags.NoFailover));
+    }
+
+    [Fact]
+    public void The_plan_lists_the_options_that_change() => Assert.Matches(
+        "failsafe_mode.*maximum_lag_on_failover is 1048576.*leader key.*ttl = 30",
+        string.Concat(PatroniAdoptionChecks.Options(
+            PatroniSettings.Parse(JsonElement.Parse("""{"failsafe_mode": true, "ttl": 30}""")), new() { Name = "c" })));
+
     private sealed class Canned(PatroniResponse response) : IPatroniTransport
     {
         public Task<PatroniResponse> SendAsync(

@@ -59,7 +59,7 @@ public sealed class ProductionTemplateTests
 
     private static Dictionary<string, string> Settings(ClusterConfig config, string version = "1.18.0")
     {
-        var file = PgBouncerFile.Read(ProductionTemplate.Text(config, Pooler, version), "template");
+        var file = PgBouncerFile.Read(ProductionTemplate.Text(config, Pooler, version, followsServer: false), "template");
         Assert.Null(file.Mistake);
         return file.Entries.Where(entry => entry.Section == "pgbouncer").ToDictionary(entry => entry.Name, entry => entry.Value);
     }

@@ -14,12 +14,13 @@ public sealed class SettingsFileTests : ParserProperties
     [InlineData("work_mem\u00A0=\u00A064MB", "64MB")]
     [InlineData(@"work_mem = 'it''s \'#\' a\\b' # why", @"it's '#' a\b")]
     [InlineData("work_mem = ''", "")]
+    [InlineData("work_mem = 1MB\n[pg_hba]\nlocal all all peer\nWORK_MEM = 2MB", "2MB")]
     public void A_line_is_read_as_people_write_it(string text, string value) =>
         Assert.Equal([("", "work_mem", value)], SettingsFile.Parse(text).Settings!.Entries());
 
     [Theory]
     [InlineData("# nothing", "contains no settings")]
-    [InlineData("a = 1\nA = 2", "line 2 of the settings file: a is set twice")]
+    [InlineData("[pg_hba]\ngenerated poolers host reject", "METHOD is not reject")]
     [InlineData("a = 'secret", "no closing quote")]
     [InlineData("a = \u2018secret\u2019", "typographic quotes")]
     [InlineData("a =", "has no value")]
@@ -65,6 +66,11 @@ public sealed class SettingsFileTests : ParserProperties
     [InlineData("archive_command", "curl https://me:x@host/%f", true)]
     [InlineData("archive_command", "push --password x %p", true)]
     [InlineData("archive_command", "pgbackrest --stanza=main archive-push %p", false)]
+    [InlineData("archive_command", "curl -u me:x -T %p https://host", true)]
+    [InlineData("archive_command", "sshpass -p x scp %p host:", true)]
+    [InlineData("archive_command", "azcopy copy %p https://host/?sig=x", true)]
+    [InlineData("anon.salt", "x", true)]
+    [InlineData("archive_command", "sudo -u backup cp %p /wal", false)]
     [InlineData("password_encryption", "scram-sha-256", false)]
     [InlineData("ssl_key_file", "/etc/ssl/private/server.key", false)]
     public void Secrets_are_recognized(string name, string value, bool isSecret) =>

@@ -62,4 +62,22 @@ public sealed class SettingsStateTests
 
         static Dictionary<string, long> Limit(long value) => new() { ["max_connections"] = value };
     }
+
+    [Fact]
+    public void An_import_gives_the_primary_the_restore_command_and_leaves_ALTER_SYSTEM_alone()
+    {
+        var nodes = new Dictionary<string, NodeConfiguration>
+        {
+            ["pg01"] = new(0, new Dictionary<string, ServerSetting>
+            {
+                ["in_hot_standby"] = new("off", SettingSource.Default),
+                ["restore_command"] = new("", SettingSource.Default),
+                ["log_statement"] = new("all", SettingSource.AlterSystem) { FileValue = "all" },
+            }, ""),
+            ["pg02"] = new(
+                0, new Dictionary<string, ServerSetting> { ["restore_command"] = new("x", SettingSource.File) { FileValue = "x" } }, ""),
+        };
+
+        Assert.Equal([("", "restore_command", "x")], SettingsImport.OfAllFiles(nodes).Entries());
+    }
 }

@@ -9,7 +9,8 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>Reads a server's configuration. Reading pg_file_settings changes pending_restart, so the session must not be reused.</summary>
 internal static class ConfigurationQuery
 {
-    // Where the session, a role or a database hides the server's value, the value comes from the files.
+    // Where the session, a role or a database hides the server's value, the value comes from the files. SHOW would return the TCP
+    // settings of this session's socket.
     private const string SettingsSql = $"""
         WITH files AS MATERIALIZED (
           SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting, sourcefile FROM pg_file_settings
@@ -18,7 +19,7 @@ internal static class ConfigurationQuery
           'value', coalesce(CASE
             WHEN s.name IS NULL OR s.source IN ('client', 'session', 'user', 'database', 'database user', 'global')
               OR (s.source = 'command line' AND $1) THEN coalesce(f.setting, s.boot_val)
-            WHEN s.vartype = 'string' THEN s.reset_val ELSE current_setting(s.name) END, ''),
+            WHEN s.vartype = 'string' OR s.name LIKE 'tcp%' THEN s.reset_val ELSE current_setting(s.name) END, ''),
           'source', CASE WHEN s.source = 'command line' AND NOT $1 THEN '{nameof(SettingSource.CommandLine)}'
             WHEN f.name IS NULL THEN '{nameof(SettingSource.Default)}'
             WHEN f.sourcefile LIKE '%/{ServerSettings.FileName}' THEN '{nameof(SettingSource.AlterSystem)}'

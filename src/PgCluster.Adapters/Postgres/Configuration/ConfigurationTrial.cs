@@ -14,6 +14,10 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
     private const string AccessErrorSql =
         "SELECT min(line_number || ' ' || coalesce(error, 'invalid rule')) FROM pg_hba_file_rules WHERE type IS NULL";
 
+    // A start only warns of such a line, but every later reload reports an error.
+    private const string RefusedCustomSql =
+        "SELECT string_agg(name, ', ') FROM pg_file_settings WHERE error IS NOT NULL AND name LIKE '%.%'";
+
     internal static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"];
 
     internal async Task<SettingsTrial> RunAsync(CancellationToken cancellationToken)
@@ -31,8 +35,9 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
             await scratch.CreateAsync(
                 ManagedText.WithSettings(new ManagedFile(server.MainConfigFile, server.Owner, server.Time).Bytes, files),
                 cancellationToken);
-            return await FindMemoryShortageAsync(scratch, cancellationToken) is { } shortage
-                ? new(shortage)
+            return (await FindMemoryShortageAsync(scratch, cancellationToken) ?? await CheckOverriddenAsync(scratch, cancellationToken))
+                is { } obstacle
+                ? new(obstacle)
                 : await scratch.RunAsync(await TlsArgumentsAsync(scratch, cancellationToken), InspectAsync, cancellationToken);
 
             Task<SettingsTrial> InspectAsync(NpgsqlConnection connection) => this.InspectAsync(scratch, connection, cancellationToken);
@@ -64,7 +69,32 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
             }
         }
 
-        return new(null) { Settings = await ConfigurationQuery.ReadSettingsAsync(connection, isTrial: true, cancellationToken) };
+        return await PostgresConnection.ScalarAsync(connection, RefusedCustomSql, cancellationToken) is { } custom
+            ? new($"the loaded modules do not accept the name or the value of {custom}")
+            : new(null) { Settings = await ConfigurationQuery.ReadSettingsAsync(connection, isTrial: true, cancellationToken) };
+    }
+
+    /// <summary>Checks the settings that the temporary server cannot share with the running one.</summary>
+    private async Task<string?> CheckOverriddenAsync(TrialServer scratch, CancellationToken cancellationToken) =>
+        files.Values.TryGetValue("listen_addresses", out var addresses) && !await IsReachableAsync(addresses, cancellationToken)
+            ? $"with listen_addresses = '{addresses}', the server would not be reachable at {server.Options.Host}"
+            : await StartPrerequisites
+                .FindUnwritablePathsAsync(server.Options.DataDirectory, server.Owner, name => scratch.ReadAsync(name, cancellationToken))
+                .FirstOrDefaultAsync(cancellationToken);
+
+    /// <summary>The current value needs no proof, because the node's host may be a translated address.</summary>
+    private async Task<bool> IsReachableAsync(string addresses, CancellationToken cancellationToken)
+    {
+        var (listed, host) =
+            (addresses.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries), server.Options.Host);
+        if (listed.Intersect(["*", "0.0.0.0", "::", host]).Any()
+            || addresses == await settings.ReadConfiguredAsync("listen_addresses", cancellationToken))
+        {
+            return true;
+        }
+
+        var found = await HostAddresses.FindAsync(listed.Union([host]), server.Options.ConnectTimeout, server.Time, cancellationToken);
+        return listed.SelectMany(name => found[name]).Intersect(found[host]).Any();
     }
 
     /// <summary>Checked before the start: a kernel that overcommits would grant the memory, and then kill the real server.</summary>

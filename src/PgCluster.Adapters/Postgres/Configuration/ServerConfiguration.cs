@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.Postgres;
 
 /// <summary>The cluster's settings and pg_hba.conf rules on the local server.</summary>
 internal sealed class ServerConfiguration(
-    ServerInstance server, PostmasterTracker tracker, ServerSettings settings, ManagedFileWriter writer)
+    ServerInstance server, PostmasterTracker tracker, ServerSettings settings, ManagedFileWriter writer, LoginReader logins)
     : IServerConfiguration
 {
     // True at first, because the previous agent may have ended between a write and its reload.
@@ -68,6 +68,9 @@ internal sealed class ServerConfiguration(
         }
     }
 
+    public Task<ServerLogins> ReadLoginsAsync(IReadOnlyList<string> excludedRoles, CancellationToken cancellationToken) =>
+        logins.ReadAsync(excludedRoles, cancellationToken);
+
     public Task<SettingsTrial> TryAsync(ManagedFiles files, CancellationToken cancellationToken) =>
         new ConfigurationTrial(server, settings, files).RunAsync(cancellationToken);
 
@@ -85,9 +88,7 @@ internal sealed class ServerConfiguration(
     {
         try
         {
-            return HbaRule.ParseFile(accessFile).Select(rule => rule.Address)
-                .Where(address => address is not ("" or "all" or "samehost" or "samenet" or ['.', ..])
-                    && !address.Contains('/', StringComparison.Ordinal));
+            return HbaRule.ParseFile(accessFile).Select(rule => rule.HostName).OfType<string>();
         }
         catch (FormatException)
         {

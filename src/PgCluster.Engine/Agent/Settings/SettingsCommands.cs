@@ -19,6 +19,13 @@ internal sealed class SettingsCommands(NodeContext node) : ISettingsAgent
         return await node.Server.Configuration.ReadAsync(hosts, cancellationToken) with { KeepsRuleOrder = true };
     }
 
+    public async Task<ServerLogins?> ReadLoginsAsync(string knownDigest, CancellationToken cancellationToken)
+    {
+        var own = node.Config.Postgres;
+        var logins = await node.Server.Configuration.ReadLoginsAsync([own.User, own.ReplicationUser], cancellationToken);
+        return logins.Digest == knownDigest ? null : logins;
+    }
+
     public async Task<SettingsTrial> TryAsync(SettingsRevision revision, CancellationToken cancellationToken)
     {
         node.ThrowIfUnmanaged(node.Status);

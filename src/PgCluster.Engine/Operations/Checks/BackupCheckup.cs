@@ -1,11 +1,14 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>The checks of the backups in Test-PgCluster. A cluster without a repository gets none.</summary>
+/// <summary>The checks of the backups in Test-PgCluster.</summary>
 internal static class BackupCheckup
 {
+    public const string Configured = "BackupConfigured";
+
     // For a repository that responds more slowly, the leader's last survey is used.
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(10);
 
@@ -14,7 +17,12 @@ internal static class BackupCheckup
     {
         if (!cluster.Config.Backup.IsEnabled && view.Nodes.All(node => node.Backup is null))
         {
-            return [];
+            // Another tool that archives WAL counts as a backup. A cluster on one machine is a playground.
+            return view.Manager.Has(ManagerCapability.ServerControl) && view.Primary is { Postgres.Archive: null } primary
+                && !HostPort.IsLoopback(primary.Node.Host)
+                    ? [new(Configured, CheckStatus.Warning, "the cluster takes no backups and archives no WAL",
+                        "set up backups (docs/how-to/backups.md), or skip this check if another tool takes them")]
+                    : [];
         }
 
         if (view.Nodes.Any(node => node.Backup?.IsReadOnly == true))

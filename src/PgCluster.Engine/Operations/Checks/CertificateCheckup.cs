@@ -1,10 +1,6 @@
-namespace PgCluster.Engine.Operations;
+using static PgCluster.Engine.Operations.CertificateExpiry;
 
-/// <summary>When the certificate in a file ends.</summary>
-/// <param name="Option">The option that names the file.</param>
-/// <param name="At">Its end.</param>
-/// <param name="Problem">Why it cannot be used; empty when it can.</param>
-internal sealed record CertificateExpiry(string Option, DateTimeOffset At, string Problem);
+namespace PgCluster.Engine.Operations;
 
 /// <summary>
 /// Says in time that certificates end. Those of a cluster are usually made on one day, and then no agent reaches another.
@@ -22,10 +18,19 @@ internal static class CertificateCheckup
 
     private static PreflightCheck Judge(string host, CertificateExpiry file, TimeSpan left)
     {
-        var evidence = $"{file.Option} of {host} {(left > TimeSpan.Zero ? "expires" : "expired")} at {file.At:u}";
-        var remedy = file.Option.EndsWith("ca_file", StringComparison.Ordinal)
-            ? "add a new CA to that file on every host, then issue each host a certificate from the new CA"
-            : "renew the certificate (New-PgClusterCertificate -Force) and replace the files; no restart is needed";
+        var subject = file.Option is Postgres or PgBouncer or Etcd
+            ? $"the certificate that {file.Option} presents on"
+            : $"{file.Option} of";
+        var evidence = $"{subject} {host} {(left > TimeSpan.Zero ? "expires" : "expired")} at {file.At:u}";
+        var remedy = file.Option switch
+        {
+            Postgres => "renew the file in ssl_cert_file if necessary, and run SELECT pg_reload_conf() on that node",
+            PgBouncer => "renew the file in client_tls_cert_file if necessary, and reload PgBouncer",
+            Etcd => "replace the certificate and key that etcd itself uses; pgcluster host setup puts them in /etc/etcd",
+            "tls.ca_file" or "etcd.ca_file" =>
+                "add a new CA to that file on every host, then issue each host a certificate from the new CA",
+            _ => "renew the certificate (New-PgClusterCertificate -Force), replace the files, and reload PostgreSQL and PgBouncer",
+        };
         return file.Problem.Length > 0
             ? new(
                 Name, CheckStatus.Failed, $"{file.Option} of {host} cannot be used: {file.Problem}",

@@ -31,6 +31,7 @@ internal static class Checkup
     private static IEnumerable<PreflightCheck> WithAgents(CheckupFacts facts) =>
     [
         .. Store(facts.View.Store),
+        .. facts.View.Store.HasQuorum ? HostLossCheck.Run(facts.StoreMembers, facts.Config) : [],
         .. Agents(facts.View),
         .. AgentCheckup.Run(facts.View),
         .. ServerCheckup.Run(facts.View),
@@ -45,6 +46,7 @@ internal static class Checkup
         .. facts.View.Manager.Check(facts),
         .. AccessCheckup.Run(facts.Config, facts.OpenFiles),
         .. Servers(facts),
+        .. TrustCheck.Run(facts),
         .. InspectionChecks.Run(facts.View),
         .. SettingsChecks.Checkup(facts.View),
         .. PoolerCheckup.Run(facts),
@@ -58,6 +60,7 @@ internal static class Checkup
         .. DurabilityCheckup.Run(facts.View),
         DataLossBound.Check(facts.View, facts.Config),
         .. Servers(facts),
+        .. TrustCheck.Run(facts),
         .. InspectionChecks.Configuration(facts.View.Nodes),
         .. VersionChecks.Run(facts.View),
         .. PoolerCheckup.Run(facts),

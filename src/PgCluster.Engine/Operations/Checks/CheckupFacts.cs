@@ -14,6 +14,9 @@ internal sealed record CheckupFacts
     /// <summary>The cluster as this caller sees it.</summary>
     public required ClusterView View { get; init; }
 
+    /// <summary>The voting members of etcd; null when they cannot be read.</summary>
+    public IReadOnlyList<StoreMember>? StoreMembers { get; init; } = [];
+
     /// <summary>False when leader and suspension could not be read: then their absence says nothing.</summary>
     public bool StoreWasRead { get; init; } = true;
 

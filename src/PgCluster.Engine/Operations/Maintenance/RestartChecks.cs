@@ -8,7 +8,8 @@ namespace PgCluster.Engine.Operations;
 /// <summary>Decides whether nodes may be restarted, and in which order. Pure: everything it knows is in the view.</summary>
 internal static class RestartChecks
 {
-    public static (OperationPlan Plan, RestartSequence Sequence) Assess(ClusterView view, RestartRequest request, FailoverConfig options)
+    public static (OperationPlan Plan, RestartSequence Sequence) Assess(
+        ClusterView view, RestartRequest request, FailoverConfig options, bool mayRepeat = false)
     {
         var asked = request.Nodes ?? [.. view.Nodes.Select(n => n.Name)];
         var chosen = view.Nodes.Where(n => asked.Contains(n.Name) && (!request.PendingOnly || n.Node.PendingRestart)).ToArray();
@@ -16,7 +17,7 @@ internal static class RestartChecks
             [.. view.Nodes.Where(n => n.Postgres is not null).Select(n => new RestartNode(
                 n.Name, n.Name == view.Primary?.Name, n.Node.SyncState is SyncState.Sync or SyncState.Quorum, n.Postgres!.HotStandbyLimits,
                 n.Postgres.PendingSettings))],
-            [.. chosen.Select(n => n.Name)]);
+            [.. chosen.Select(n => n.Name)], mayRepeat);
         var withPrimary = chosen.Any(n => n.Name == view.Primary?.Name);
         PreflightCheck[] checks =
         [

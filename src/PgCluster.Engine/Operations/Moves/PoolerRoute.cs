@@ -295,11 +295,11 @@ internal sealed class PoolerRoute : IClientRoute
             var reports = (await _store.ListAsync(StoreKeys.Proxies, cancellationToken)).Entries
                 .Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>().ToDictionary(r => r.Pooler, StringComparer.Ordinal);
             var rehearsed = reports.Values.Where(r => r.Rehearsed == _redirect.RunId).ToArray();
-            if (rehearsed.FirstOrDefault(r => r.Objection is not null) is { } objector)
+            if (rehearsed.FirstOrDefault(r => ObjectionOf(r) is not null) is { } objector)
             {
                 throw new PgClusterException(
                     Reason.PreflightFailed,
-                    $"pooler {objector.Pooler} cannot be repointed to {_redirect}: {objector.Objection}") { Target = objector.Pooler };
+                    $"pooler {objector.Pooler} cannot be repointed to {_redirect}: {ObjectionOf(objector)}") { Target = objector.Pooler };
             }
 
             var silent = Poolers.Names.Except(rehearsed.Select(r => r.Pooler), StringComparer.Ordinal).ToArray();
@@ -320,6 +320,15 @@ internal sealed class PoolerRoute : IClientRoute
             await Task.Delay(LookInterval, _time, cancellationToken);
         }
     }
+
+    /// <summary>
+    /// A pooler without passwords in clear text can log in only to a server that has the same verifiers, including the salt.
+    /// </summary>
+    private string? ObjectionOf(ProxyReport proxy) => proxy.Objection
+        ?? (proxy.LoginRevision is not null && !_redirect.InCluster && Servers.RolesWithOtherVerifier is [_, ..] roles
+            ? $"the password verifiers of {string.Join(", ", roles)} differ on the target, or cannot be read; "
+                + "copy them with pg_dumpall --roles-only, or give the pooler its own auth_file"
+            : null);
 
     private async Task ResumeAsync(List<string> done, CancellationToken cancellationToken)
     {

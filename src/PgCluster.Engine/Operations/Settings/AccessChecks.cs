@@ -16,7 +16,8 @@ internal static class AccessChecks
     public static IEnumerable<PreflightCheck> Run(SettingsSurvey survey, SettingsProposal proposal, ClusterConfig config)
     {
         var rules = ManagedAccess.Compose(proposal.Next.Access!, config);
-        PreflightCheck[] refusals = [.. survey.Servers.SelectMany(node => Refusals(node.Key, node.Value, rules, config)).Distinct()];
+        PreflightCheck[] refusals =
+            [.. survey.Servers.SelectMany(node => Refusals(node.Key, node.Value, rules, proposal, config)).Distinct()];
         HbaRule[] added = [.. proposal.Next.Access!.Rules.Except(proposal.Before.Access!.Rules).Select(HbaRule.Parse)];
         return
         [
@@ -27,9 +28,12 @@ internal static class AccessChecks
                where earlier is not null
                select new PreflightCheck("AccessOrder", CheckStatus.Warning,
                    SettingSecrets.ShowRule($"'{rule.Text}' has no effect, because '{earlier.Text}' matches first"),
-                   "choose another position"),
+                   earlier.Comment == ManagedAccess.Generated
+                       ? "add 'generated agents|replication TYPE METHOD' instead"
+                       : "choose another position"),
             .. added.SelectMany(rule => Exemptions(rule, rules)),
-            .. added.Where(rule => rule is { Method: "trust", Type: not "local" }).Select(rule => new PreflightCheck(
+            .. rules.Except(ManagedAccess.Compose(proposal.Before.Access, config))
+                .Where(rule => rule is { Method: "trust", Type: not "local" }).Select(rule => new PreflightCheck(
                 SettingsChecks.Guarantees, CheckStatus.Warning, $"'{rule.Text}' admits clients without authentication")),
         ];
     }
@@ -55,7 +59,7 @@ internal static class AccessChecks
             "give the cluster its own roles in postgres.user and postgres.replication_user");
 
     private static IEnumerable<PreflightCheck> Refusals(
-        string node, NodeConfiguration server, IReadOnlyList<HbaRule> rules, ClusterConfig config)
+        string node, NodeConfiguration server, IReadOnlyList<HbaRule> rules, SettingsProposal proposal, ClusterConfig config)
     {
         var (matcher, old) = (new HbaMatcher(server.Addresses), SettingsAssessment.RulesIn(server));
         string[] members = [.. config.Nodes.Select(n => n.Host).SelectMany(matcher.AddressesOf)];
@@ -75,14 +79,28 @@ internal static class AccessChecks
             if (effect is not null && before is not { Rejects: true })
             {
                 var isMember = poolers.Contains(login.Address) || (login.Database is null && members.Contains(login.Address));
-                yield return isMember && isCertain
+                yield return isMember && isCertain && !IsRequested(login, after, proposal, config)
                     ? new("AccessMembers", CheckStatus.Failed,
                         $"on {node}, the new rules {effect}, which is a node or pooler of the cluster",
-                        "change the rules; to exclude a role that uses a pooler, terminate its sessions first", Reason.InvalidArgument)
+                        "change the rules, or add 'generated poolers TYPE METHOD'; "
+                            + "to exclude a role that uses a pooler, terminate its sessions first",
+                        Reason.InvalidArgument)
                     : new(Sessions, CheckStatus.Warning, $"on {node}, the new rules {effect}",
                         "connected sessions continue, but cannot reconnect");
             }
         }
+    }
+
+    /// <summary>
+    /// True when the request changes the generated rule for this login, so that a confirmation is enough. The rollout verifies the logins
+    /// of agents and standbys, but has no password with which to verify that of a pooler.
+    /// </summary>
+    private static bool IsRequested(SessionLogin login, HbaRule? after, SettingsProposal proposal, ClusterConfig config)
+    {
+        var (before, next) = (proposal.Before.Access!, proposal.Next.Access!);
+        return login.Database is null ? before.Replication != next.Replication
+            : login.User == config.Postgres.User ? before.Agents != next.Agents
+            : before.Poolers != next.Poolers && after?.Method == next.Poolers.Method;
     }
 
     private static bool NeedsOtherCredentials(HbaRule before, HbaRule after) =>

@@ -25,8 +25,9 @@ internal static class AccessEdit
     public static AccessRules Apply(AccessRules access, SettingsRequest request, long revision)
     {
         HbaRule[] stored = [.. access.Rules.Select(HbaRule.Parse)];
-        var rules = request.Rules?.Select(text => Parse(text, stored)).Where(rule => rule.Comment != ManagedAccess.Generated).ToList()
-            ?? [.. stored];
+        access = (request.Rules ?? []).Concat(request.AddRules ?? []).Where(GeneratedLogin.IsOne)
+            .Aggregate(access, (changed, text) => Read(text, () => GeneratedLogin.Parse(text).ApplyTo(changed)));
+        var rules = RulesOf(request.Rules)?.Where(rule => rule.Comment != ManagedAccess.Generated).ToList() ?? [.. stored];
         foreach (var rule in request.RemoveRules?.Select(text => Parse(text, stored)) ?? [])
         {
             if (rule.Comment == ManagedAccess.Generated || rules.RemoveAll(r => r.Text == rule.Text) == 0)
@@ -36,7 +37,7 @@ internal static class AccessEdit
         }
 
         var position = request.Position - 1;
-        foreach (var rule in request.AddRules?.Select(text => Parse(text, stored)) ?? [])
+        foreach (var rule in RulesOf(request.AddRules) ?? [])
         {
             if (position is null && rules.Exists(r => r.Text == rule.Text))
             {
@@ -53,6 +54,9 @@ internal static class AccessEdit
         }
 
         return access with { Revision = revision, Rules = [.. rules.Select(rule => rule.ToString())], IsOrderVerified = true };
+
+        IEnumerable<HbaRule>? RulesOf(IEnumerable<string>? lines) =>
+            lines?.Where(text => !GeneratedLogin.IsOne(text)).Select(text => Parse(text, stored));
     }
 
     /// <summary>A rejection precedes all rules, unless it rejects every login. Any other rule precedes those that would hide it.</summary>
@@ -64,14 +68,19 @@ internal static class AccessEdit
     };
 
     /// <summary>A rule with a masked secret stands for the stored rule that is shown in that way.</summary>
-    private static HbaRule Parse(string text, HbaRule[] stored)
+    private static HbaRule Parse(string text, HbaRule[] stored) => Read(text, () =>
+    {
+        var rule = HbaRule.Parse(text);
+        return !rule.Text.Contains(SettingSecrets.Mask, StringComparison.Ordinal) || rule.Comment == ManagedAccess.Generated ? rule
+            : Array.Find(stored, r => SettingSecrets.ShowRule(r.Text) == rule.Text)
+                ?? throw new FormatException("a secret is masked, and the cluster does not store this rule");
+    });
+
+    private static T Read<T>(string text, Func<T> parse)
     {
         try
         {
-            var rule = HbaRule.Parse(text);
-            return !rule.Text.Contains(SettingSecrets.Mask, StringComparison.Ordinal) || rule.Comment == ManagedAccess.Generated ? rule
-                : Array.Find(stored, r => SettingSecrets.ShowRule(r.Text) == rule.Text)
-                    ?? throw new FormatException("a secret is masked, and the cluster does not store this rule");
+            return parse();
         }
         catch (FormatException e)
         {

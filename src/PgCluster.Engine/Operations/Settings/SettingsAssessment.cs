@@ -25,7 +25,7 @@ internal sealed class SettingsAssessment
         var pending = changes.Where(change => change.Action == SettingAction.Restart).ToLookup(change => change.Node);
         (RestartPlan, Restarts) = RestartChecks.Assess(
             view with { Nodes = [.. view.Nodes.Select(node => WithPending(node, pending[node.Name]))] },
-            new() { Nodes = restarts ? [.. pending.Select(node => node.Key)] : [] }, config.Failover);
+            new() { Nodes = restarts ? [.. pending.Select(node => node.Key)] : [] }, config.Failover, mayRepeat: true);
         var order = Restarts.Nodes.Select(restart => restart.Node).Union(Nodes).ToList();
         Changes =
         [

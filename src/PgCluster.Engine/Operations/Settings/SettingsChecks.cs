@@ -106,14 +106,17 @@ internal static class SettingsChecks
                 CultureInfo.InvariantCulture,
                 $"the cluster imports {imported.Entries().Count()} values from the nodes' files, and they will overrule postgresql.conf"));
             foreach (var name in imported.Nodes.Values.SelectMany(values => values.Keys).Union(StandbyLimits.Names)
+                .Union(imported.Cluster.Keys.Where(
+                    name => survey.Servers.Values.Any(s => s.Settings.GetValueOrDefault(name)?.Source == SettingSource.AlterSystem)))
                 .Order(StringComparer.Ordinal))
             {
-                var values = survey.Servers.ToLookup(node => node.Value.Settings.GetValueOrDefault(name)?.Value ?? "", node => node.Key);
+                var values = survey.Servers.ToLookup(
+                    node => SettingSecrets.Show(name, node.Value.Settings.GetValueOrDefault(name)?.Value ?? ""), node => node.Key);
                 if (values.Count > 1)
                 {
                     yield return new("SettingsImport", CheckStatus.Warning,
                         $"{name} differs: {string.Join("; ", values.Select(value => $"'{value.Key}' on {Join(value)}"))}",
-                        "each node keeps its value");
+                        "each node keeps its value") { Objects = [name] };
                 }
             }
         }

@@ -18,8 +18,13 @@ internal static class SettingsDrift
             .Where(key => stored.Find(key.Scope, key.Name) != wanted.Find(key.Scope, key.Name))
             .Select(key => Value(key.Name, key.Scope, wanted.Find(key.Scope, key.Name), stored.Find(key.Scope, key.Name),
                 "the file differs from the cluster"));
-        return values.Concat(
+        var logins = LoginsOf(file.Next).Zip(LoginsOf(file.Before)).Where(pair => pair.First != pair.Second).Select(pair =>
+            new SettingDifference(SettingsAssessment.AccessName, All, SettingSecrets.ShowRule(pair.First.ToString()),
+                SettingSecrets.ShowRule(pair.Second.ToString()), "the file differs from the cluster"));
+        return values.Concat(logins).Concat(
             Rules(All, Parse(file.Next.Access?.Rules), Parse(file.Before.Access?.Rules), "the file differs from the cluster"));
+
+        static GeneratedLogin[] LoginsOf(SettingsRevision revision) => revision.Access is { } access ? GeneratedLogin.Of(access) : [];
 
         static IEnumerable<HbaRule> Parse(IEnumerable<string>? rules) => (rules ?? []).Select(HbaRule.Parse);
     }
@@ -53,7 +58,8 @@ internal static class SettingsDrift
             var written = setting?.FileValue is { } text ? SettingText.Normalize(text, setting) : null;
             var cause = setting is { PendingRestart: true } ? "a restart is pending"
                 : name == SettingPolicy.Revision ? null
-                : setting is { Source: SettingSource.CommandLine } ? "the postmaster's command line overrules it"
+                : setting is { Source: SettingSource.CommandLine } && !SettingText.IsInForce(wanted.GetValueOrDefault(name), setting)
+                    ? "the postmaster's command line overrules it"
                 : written == wanted.GetValueOrDefault(name) || setting?.FileValue == wanted.GetValueOrDefault(name) ? null
                 : setting?.Source == SettingSource.AlterSystem ? "postgresql.auto.conf overrules it"
                 : "a configuration file was edited";

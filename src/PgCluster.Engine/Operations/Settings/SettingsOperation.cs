@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
@@ -17,6 +18,9 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
     private SettingsProposal _proposal = null!;
 
     public IReadOnlyList<SettingChange> Details { get; private set; } = [];
+
+    /// <summary>True when the primary's agent is of version 0.2.0, which would read the request differently.</summary>
+    public bool HasOldPrimary { get; private set; }
 
     protected override string NothingToDo => "the cluster already has these settings";
 
@@ -41,6 +45,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
             return Refuse(nodes);
         }
 
+        HasOldPrimary = !survey.Servers[primary].KeepsRuleOrder;
         var (trials, errors) = await SettingsSurvey.AskAsync(
             Cluster, survey.Servers.Keys, TrialTimeout, (agent, ct) => agent.TryAsync(proposal.Next, ct), cancellationToken);
         var assessment = new SettingsAssessment(view, Config, survey, proposal, trials, !request.NoRestart);
@@ -51,6 +56,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
             .. nodes, .. SettingsChecks.Values(survey, proposal, Details), .. SettingsChecks.Trials(trials, errors),
             .. SettingsChecks.CustomNames(proposal, trials), .. edits,
             .. proposal.WritesAccess ? AccessChecks.Run(survey, proposal, Config) : AccessChecks.OfUnchangedFiles(survey),
+            .. proposal.WritesAccess ? PoolerRuleChecks.Run(view, proposal) : [], .. proposal.Notes,
             .. assessment.Restarts.Nodes.Count > 0 ? assessment.RestartPlan.Checks.Except(basics) : [],
         ];
         var isNeeded = !proposal.KeepsContent() || survey.StoreIsBehind || edits.Length > 0
@@ -77,6 +83,22 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         Step(StepNames.Verify, "verify that the new values are in force", all, LoadTimeout, Guarded(ct => VerifyAsync(all, ct)));
         Step("accept", $"store revision {number} as the cluster's settings", null, Options.LockTimeout, AcceptAsync, pointOfNoReturn: true,
             isRetried: true);
+        var poolers = _proposal.WritesAccess ? PoolerRuleChecks.Followers(view) : [];
+        Step("poolers", "wait until the poolers have loaded the rules", poolers, LoadTimeout, ct => WaitForPoolersAsync(poolers, ct));
+    }
+
+    private async Task<string> WaitForPoolersAsync(string[] poolers, CancellationToken cancellationToken)
+    {
+        while (poolers.Except(await ListLoadedAsync()).Any())
+        {
+            await Task.Delay(PollInterval, Time, cancellationToken);
+        }
+
+        return $"the rules are in force on {string.Join(", ", poolers)}";
+
+        async Task<IEnumerable<string>> ListLoadedAsync() =>
+            (await Store.ListAsync(StoreKeys.Proxies, cancellationToken)).Entries.Select(entry => ProxyReport.FromJson(entry.Value))
+                .Where(proxy => proxy?.LoginRevision >= _proposal.Next.Number).Select(proxy => proxy!.Pooler);
     }
 
     private async Task<string> ApplyAsync(string[] nodes, string[] reached, ClusterView view, CancellationToken cancellationToken)
@@ -89,7 +111,9 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         return string.Join("; ", Details.Where(change => nodes.Contains(change.Node)).Select(Describe).Distinct().DefaultIfEmpty("loaded"));
 
         static string Describe(SettingChange change) => change.Name != SettingsAssessment.AccessName
-            ? $"{change.Name}: '{change.OldValue}' -> '{change.NewValue}'"
+            ? SettingSecrets.MayBeSecret(change.Name)
+                ? $"{change.Name}: changed"
+                : $"{change.Name}: '{change.OldValue}' -> '{change.NewValue}'"
             : change.NewValue.Length > 0 ? $"added '{change.NewValue}'" : $"removed '{change.OldValue}'";
     }
 

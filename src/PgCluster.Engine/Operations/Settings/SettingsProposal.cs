@@ -15,6 +15,9 @@ internal sealed record SettingsProposal(
     /// <summary>True when the change depends on the files of all nodes.</summary>
     public bool Imports { get; init; }
 
+    /// <summary>Warnings about the parts of the request that change nothing.</summary>
+    public IReadOnlyList<PreflightCheck> Notes { get; init; } = [];
+
     /// <summary>True when the nodes' pg_hba.conf is written.</summary>
     public bool WritesAccess => Next.Access?.Revision == Next.Number;
 
@@ -25,17 +28,20 @@ internal sealed record SettingsProposal(
         var server = survey.Servers[primary];
         var fallback = survey.StoreIsBehind ? Recover(survey, config, primary) : survey.Record.Current;
         var changesAccess = (request.AddRules ?? request.RemoveRules ?? request.Rules ?? file?.Rules) is not null;
-        var importsSettings = fallback.Settings is null && request.Values is not null;
+        var importsSettings = fallback.Settings is null && (request.Values is not null || request.Merge);
         var before = fallback with
         {
             Settings = importsSettings ? SettingsImport.OfAllFiles(survey.Servers) : fallback.Settings,
             Access = fallback.Access ?? (changesAccess ? AccessEdit.Import(primary, server, config) : null),
         };
-        var edits = file?.Settings is { } replacement
-            ? [.. replacement.Entries().Select(entry => (entry.Scope, entry.Name, (string?)entry.Value))]
+        var lines = (file?.Settings?.Entries() ?? [])
+            .ToLookup(entry => request.Merge && entry.Scope == SettingValues.AllNodes && SettingPolicy.BelongsToHost(entry.Name));
+        var (skipped, applied) = (lines[true], lines[false]);
+        var edits = file?.Settings is not null
+            ? [.. applied.Select(entry => (entry.Scope, entry.Name, Value: (string?)entry.Value))]
             : Edits(request);
         var settings = edits.Length == 0 ? before.Settings : edits.Aggregate(
-            file is null ? before.Settings! : SettingValues.Empty,
+            file is null || request.Merge ? before.Settings! : SettingValues.Empty,
             (values, edit) =>
                 Apply(values, edit with { Scope = ScopeOf(edit.Scope, before, config) }, before.Settings, server, request));
         var number = Math.Max(survey.LastNumber, fallback.Number) + 1;
@@ -45,7 +51,16 @@ internal sealed record SettingsProposal(
         return new(fallback, before, new(number) { Settings = settings, Access = access }, edits.Select(edit => edit.Name).ToHashSet())
         {
             Imports = importsSettings || survey.StoreIsBehind || (changesAccess && fallback.Access is null),
+            Notes =
+            [
+                .. Note(skipped.Select(entry => entry.Name), "these lines belong to the agent or to one host, and are skipped"),
+                .. Note(edits.Where(e => e.Value == SettingSecrets.Mask).Select(e => e.Name),
+                    "these values are masked, and stay as they are now"),
+            ],
         };
+
+        static PreflightCheck[] Note(IEnumerable<string> names, string text) =>
+            string.Join(", ", names.Distinct()) is [_, ..] list ? [new("SettingsFile", CheckStatus.Warning, $"{text}: {list}")] : [];
     }
 
     /// <summary>The settings whose value may change on a node.</summary>
@@ -99,9 +114,11 @@ internal sealed record SettingsProposal(
             : !SettingText.IsName(name) || (setting is null && !name.Contains('.', StringComparison.Ordinal))
                 ? "PostgreSQL has no such setting"
                     + (Suggestion.For(name, server.Settings.Keys) is { } near ? $"; did you mean {near}?" : "")
-            : SettingPolicy.WhyRefused(name) is { } why ? why
+            : SettingPolicy.WhyRefused(name) is { } why ? why + (request.FileText is null ? "" : "; -Merge (--merge) skips such lines")
             : value is null ? null
             : value.AsSpan().ContainsAny('\n', '\r', '\0') ? "the value contains a line break"
+            : value == SettingSecrets.Lost
+                ? "the secret of that revision is no longer stored; write it into the file, or ******** to keep the current one"
             : value == SettingSecrets.Mask && stored is null ? "the value is masked, and the cluster does not store the secret"
             : scope != SettingValues.AllNodes && StandbyLimits.Names.Contains(name) ? "it must have the same value on all nodes"
             : SettingText.IsMemory(setting) && value is not ("0" or "-1")

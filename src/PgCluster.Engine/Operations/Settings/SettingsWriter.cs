@@ -35,7 +35,8 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
                 entry, operation,
                 [
                     new StoreOperation.Put(StoreKeys.Settings, new SettingsRecord(Next, Next.Number).ToJson()),
-                    new StoreOperation.Put(StoreKeys.SettingsRevision(Next.Number), SettingSecrets.Show(Next).ToJson()),
+                    new StoreOperation.Put(
+                        StoreKeys.SettingsRevision(Next.Number), SettingsHistory.EntryOf(proposal.Fallback, Next).ToJson()),
                     .. surplus.Take(1).Select(key => new StoreOperation.Delete(key)),
                 ],
                 cancellationToken);

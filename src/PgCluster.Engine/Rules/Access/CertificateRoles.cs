@@ -27,6 +27,7 @@ internal static class CertificateRoles
     private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
     private const string ListWal = "pgcluster.v1.BackupAgent/ListWal";
     private const string ReadWal = "pgcluster.v1.BackupAgent/ReadWal";
+    private const string ReadLogins = "pgcluster.v1.SettingsAgent/ReadLogins";
     private const string RenewGrant = "pgcluster.v1.LeaseGrantor/RenewGrant";
     private const string GetRevokedGrant = "pgcluster.v1.LeaseGrantor/GetRevokedGrant";
 
@@ -34,10 +35,11 @@ internal static class CertificateRoles
         StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons",
         "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
         "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer",
-        "pgcluster.v1.BackupAgent/SurveyBackups", NodeAgent + "GetActivity", PoolerKeeper + "GetLinkedClients");
+        "pgcluster.v1.BackupAgent/SurveyBackups", NodeAgent + "GetActivity", PoolerKeeper + "GetLinkedClients",
+        "pgcluster.v1.Diagnostics/CheckPoolerLogins");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
-        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal);
+        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal, ReadLogins);
 
     // These calls are not for readers, but are not logged: they change nothing, or are made several times a second.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
@@ -46,7 +48,7 @@ internal static class CertificateRoles
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
         "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
         GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery",
-        "pgcluster.v1.BackupAgent/SurveyRestore", ListWal, ReadWal);
+        "pgcluster.v1.BackupAgent/SurveyRestore", ListWal, ReadWal, ReadLogins);
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

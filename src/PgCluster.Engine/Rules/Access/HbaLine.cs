@@ -7,6 +7,9 @@ namespace PgCluster.Engine.Rules;
 /// <param name="Address">A network with the length of its prefix, a host's name, or a keyword.</param>
 internal sealed record HbaLine(string Type, IReadOnlyList<string> Databases, IReadOnlyList<string> Users, string Address, bool Rejects)
 {
+    /// <summary>True for the method trust without a client certificate.</summary>
+    public bool Trusts { get; init; }
+
     public IPNetwork? Network => IPNetwork.TryParse(Address, out var network) ? network : null;
 
     /// <summary>The one host that it names; null for networks, keywords and the ends of names.</summary>

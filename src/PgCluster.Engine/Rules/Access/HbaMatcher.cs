@@ -25,8 +25,8 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
     public static bool Shadows(HbaRule earlier, HbaRule rule) =>
         (earlier.Type == rule.Type || (earlier.Type == "host" && rule.Type != "local"))
         && HbaRule.Split(rule.Database)
-            .All(name => HbaRule.Split(earlier.Database).Any(n => n == name || (n == "all" && name != "replication")))
-        && HbaRule.Split(rule.User).All(name => HbaRule.Split(earlier.User).Any(n => n == name || n == "all"))
+            .All(name => HbaRule.Split(earlier.Database).Any(n => IsSameName(n, name) || (n == "all" && name != "replication")))
+        && HbaRule.Split(rule.User).All(name => HbaRule.Split(earlier.User).Any(n => IsSameName(n, name) || n == "all"))
         && (earlier.Address == rule.Address || earlier.Address == "all"
             || (Network(earlier.Address) is { } wide && Network(rule.Address) is { } narrow
                 && wide.PrefixLength <= narrow.PrefixLength && wide.Contains(narrow.BaseAddress)));
@@ -66,6 +66,11 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
         ['+', .. var role] => login.Roles.Append(login.User).Contains(Unquote(role)),
         _ => NameMatches(name, login.User),
     };
+
+    /// <summary>Quotes matter only for a keyword or a group.</summary>
+    private static bool IsSameName(string left, string right) => left == right
+        || (Unquote(left) == Unquote(right)
+            && Unquote(left) is not ("all" or "replication" or "sameuser" or "samerole" or "samegroup" or ['+', ..]));
 
     private static bool? NameMatches(string pattern, string name) => Unquote(pattern) is ['/', ..] ? null : Unquote(pattern) == name;
 

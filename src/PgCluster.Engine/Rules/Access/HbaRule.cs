@@ -26,6 +26,10 @@ internal sealed partial record HbaRule(string Type, string Database, string User
 
     public bool Rejects => Method == "reject";
 
+    /// <summary>The host that the rule names; null for a network, a keyword or a suffix.</summary>
+    public string? HostName =>
+        Address is "" or "all" or "samehost" or "samenet" or ['.', ..] || Address.Contains('/', StringComparison.Ordinal) ? null : Address;
+
     /// <summary>The line without its comment, which identifies the rule.</summary>
     public string Text => string.Join(' ', new[] { Type, Database, User, Address, Method }.Where(part => part.Length > 0));
 
@@ -101,7 +105,9 @@ internal sealed partial record HbaRule(string Type, string Database, string User
         var host = text.Split('/')[0];
         if (!host.Contains(':', StringComparison.Ordinal) && !host.All(c => char.IsAsciiDigit(c) || c == '.'))
         {
-            return host == text && HostName().IsMatch(text) ? text : throw new FormatException($"'{text}' is not a network or a host name");
+            return host == text && HostPattern().IsMatch(text)
+                ? text
+                : throw new FormatException($"'{text}' is not a network or a host name");
         }
 
         if (!IPAddress.TryParse(host, out var address)
@@ -144,5 +150,5 @@ internal sealed partial record HbaRule(string Type, string Database, string User
     private static partial Regex Item();
 
     [GeneratedRegex(@"^[\w.-]+$")]
-    private static partial Regex HostName();
+    private static partial Regex HostPattern();
 }

@@ -55,9 +55,10 @@ internal static class ManagedAccess
             || !(own.Exists(other => other.Rejects)
                 || later.Any(other => other.Method != rule.Method && PoolerRulePosition.Decides(other, HostOf(rule)))));
 
+        // One trusted host must not make all of them trusted.
         MemberLogin LoginOf(IEnumerable<string> hosts, string? database, string user) => hosts.SelectMany(matcher.AddressesOf)
             .Select(address => matcher.Find(file, new(address, database, user, usesTls)).Rule)
-            .FirstOrDefault(rule => rule is { Rejects: false }) is { } found
+            .OrderBy(rule => rule?.Method == "trust").FirstOrDefault(rule => rule is { Rejects: false }) is { } found
                 ? new(found.Type, found.Method)
                 : new("host", "scram-sha-256");
     }

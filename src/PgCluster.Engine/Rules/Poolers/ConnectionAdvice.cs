@@ -16,7 +16,7 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
         string[] unknown = [.. config.Poolers.Select(p => p.Name).Except(known.Select(p => p.Name), StringComparer.Ordinal)];
         var plain = Names(p => p.Settings!.ClientTlsMode == "disable");
         var unprepared = Names(p => !KeepsPreparedStatements(p));
-        var without = Names(p => !p.Databases.Concat(p.ReadDatabases.Values).Contains(login.Database));
+        var without = Names(p => !p.HasWildcard && !p.Databases.Concat(p.ReadDatabases.Values).Contains(login.Database));
         login = login with
         {
             CaFile = login.CaFile ?? (config.Tls.Enabled && plain.Length == 0 ? config.Tls.CaFile : null),

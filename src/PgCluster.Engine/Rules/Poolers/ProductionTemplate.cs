@@ -21,24 +21,29 @@ internal static class ProductionTemplate
     /// <summary>The auth_hba_file that the template names: pg_hba.conf in the directory of poolers.config_file.</summary>
     public static string HbaFile(PoolerConfig pooler) => BesideConfig(pooler, "pg_hba.conf");
 
+    /// <summary>The file that a template includes so that its pooler follows the roles and access rules of the primary.</summary>
+    public static string LoginsFile(PoolerConfig pooler) => pooler.ConfigFile + ".logins";
+
     /// <summary>The template's text.</summary>
     /// <param name="config">The configuration as loaded on the pooler's host, so that its paths are absolute.</param>
     /// <param name="pooler">One of its poolers.</param>
     /// <param name="version">
     /// The installed PgBouncer's version, for example 1.18.0. PgBouncer does not start with an unknown setting.
     /// </param>
+    /// <param name="followsServer">False if an administrator maintains the databases, the user list and the rules.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidConfiguration"/>: PgBouncer cannot serve postgres.database.
     /// </exception>
-    public static string Text(ClusterConfig config, PoolerConfig pooler, string version) =>
-        string.Join('\n', Lines(config, pooler, version)) + "\n";
+    public static string Text(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer = true) =>
+        string.Join('\n', Lines(config, pooler, version, followsServer)) + "\n";
 
     /// <summary>
     /// The configuration that PgBouncer runs with until the proxy knows the primary; it points to the first node. Without any database,
     /// the controller could not see that nothing is paused, and PgBouncer would log its RESUME as an error.
     /// </summary>
     /// <inheritdoc cref="Text"/>
-    public static string FirstConfig(ClusterConfig config, PoolerConfig pooler, string version) => Text(config, pooler, version)
+    public static string FirstConfig(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer = true) =>
+        Text(config, pooler, version, followsServer)
         .Replace("{{.Host}}", config.Nodes[0].Host, StringComparison.Ordinal)
         .Replace("{{.Port}}", config.Nodes[0].Port.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
         .Replace("{{.Database}}", config.Postgres.Database, StringComparison.Ordinal);
@@ -55,21 +60,30 @@ internal static class ProductionTemplate
     /// <summary>True from PgBouncer 1.21 on, which can keep prepared statements in a transaction pool.</summary>
     public static bool KeepsPreparedStatements(string version) => PoolerSetup.IsAtLeast(version, 1, 21);
 
-    private static string[] Lines(ClusterConfig config, PoolerConfig pooler, string version) =>
+    private static string[] Lines(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer) =>
     [
         Heading,
         "[databases]",
         DatabaseKey(config.Postgres.Database) + " = host={{.Host}} port={{.Port}} dbname={{.Database}}",
+        .. If(followsServer, "* = host={{.Host}} port={{.Port}}"),
         "",
         "[pgbouncer]",
         $"listen_addr = {(IPAddress.TryParse(pooler.Host, out var address) && IPAddress.IsLoopback(address) ? pooler.Host : "*")}",
         Setting("listen_port", pooler.Port),
         .. If(pooler.SocketDirectory.Length > 0, $"unix_socket_dir = {pooler.SocketDirectory}"),
         "",
-        "; Each role needs a line in auth_file. With auth_query, logins would wait during a pause and time out.",
-        "auth_type = hba",
-        $"auth_hba_file = {HbaFile(pooler)}",
-        $"auth_file = {AuthFile(pooler)}",
+        .. If(
+            followsServer,
+            "; The proxy generates the roles, the access rules and max_db_connections from the primary.",
+            $"%include {LoginsFile(pooler)}",
+            "; Forget a mistyped database soon, because it would block a database move.",
+            "autodb_idle_timeout = 60"),
+        .. If(
+            !followsServer,
+            "; Each role needs a line in auth_file. With auth_query, logins would wait during a pause and time out.",
+            "auth_type = hba",
+            $"auth_hba_file = {HbaFile(pooler)}",
+            $"auth_file = {AuthFile(pooler)}"),
         $"admin_users = {pooler.User}",
         .. If(
             config.Tls.Enabled,

@@ -7,7 +7,11 @@ namespace PgCluster.Engine.Rules;
 /// <param name="Source">The source's address; null when it is not known.</param>
 /// <param name="SourceSystem">The source's system identifier; null when it is not known.</param>
 /// <param name="SameServer">True when both databases are on one running server, even if their addresses differ.</param>
-internal sealed record MoveServers(PrimaryAddress? Source = null, string? SourceSystem = null, bool SameServer = false);
+internal sealed record MoveServers(PrimaryAddress? Source = null, string? SourceSystem = null, bool SameServer = false)
+{
+    /// <summary>The roles that use the source, and are not known to have the same password verifier on the target.</summary>
+    public IReadOnlyList<string> RolesWithOtherVerifier { get; init; } = [];
+}
 
 /// <summary>Decides which server the poolers will point to after a database move. Pure.</summary>
 internal static class RouteRule

@@ -20,7 +20,10 @@ internal static class SettingPolicy
 
     /// <summary>True if the first use takes the setting over from the nodes' files.</summary>
     public static bool IsImported(string name, string value) =>
-        WhyRefused(name) is null && !HostSpecific.Contains(name) && !SettingSecrets.IsSecret(name, value);
+        !BelongsToHost(name) && !SettingSecrets.IsSecret(name, value);
+
+    /// <summary>True for the lines of one server's postgresql.conf that must not be copied to the other nodes.</summary>
+    public static bool BelongsToHost(string name) => WhyRefused(name) is not null || HostSpecific.Contains(name);
 
     /// <summary>The consequence of a value that weakens a guarantee; null for other values.</summary>
     public static string? Risk(string name, string value) => (name, value) switch

@@ -8,6 +8,13 @@ internal static partial class SettingSecrets
 {
     public const string Mask = "********";
 
+    /// <summary>The mask of a secret that the cluster no longer stores.</summary>
+    public const string Lost = Mask + "(replaced)";
+
+    /// <summary>True for commands and custom settings, in which no pattern finds every secret. Reports omit their values.</summary>
+    public static bool MayBeSecret(string name) =>
+        name.EndsWith("_command", StringComparison.Ordinal) || name.Contains('.', StringComparison.Ordinal);
+
     public static bool IsSecret(string name, string value) =>
         value.Length > 0 && (SecretName().IsMatch(name) || SecretText().IsMatch(value));
 
@@ -31,10 +38,13 @@ internal static partial class SettingSecrets
 
     private static MemberLogin Show(MemberLogin login) => login with { Method = ShowRule(login.Method) };
 
-    [GeneratedRegex("(password|passwd|passphrase|passphrase_command|secret|token|key)$")]
+    [GeneratedRegex("(password|passwd|passphrase|passphrase_command|secret|token|key|salt)$")]
     private static partial Regex SecretName();
 
-    [GeneratedRegex(@"(pass(word|wd|phrase)?|secret|token|key)(\w*\s*=|\s+[^\s%-])|://[^/\s:]+:[^/\s]+@", RegexOptions.IgnoreCase)]
+    [GeneratedRegex(
+        @"(pass(word|wd|phrase)?|secret|token|key)(\w*\s*=|\s+[^\s%-])|://[^/\s:]+:[^/\s]+@"
+            + @"|\s(-u\s*|--user[\s=]+)\S+:\S|sshpass\s+-p|\bsig(nature)?=|authorization:",
+        RegexOptions.IgnoreCase)]
     private static partial Regex SecretText();
 
     [GeneratedRegex("""((?:ldapbindpasswd|radiussecrets?)=)(?:"[^"]*"|[^\s"])+""", RegexOptions.IgnoreCase)]

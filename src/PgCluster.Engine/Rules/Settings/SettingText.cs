@@ -33,6 +33,10 @@ internal static partial class SettingText
         };
     }
 
+    /// <summary>PostgreSQL shows the former wal_level values archive and hot_standby as replica.</summary>
+    public static bool IsInForce(string? value, ServerSetting setting) => value is not null && Normalize(value, setting) is var normal
+        && (normal == setting.Value || (setting is { Type: "enum", Value: "replica" } && normal is "archive" or "hot_standby"));
+
     private static string? Boolean(string value) => value.ToLowerInvariant() switch
     {
         "on" or "true" or "t" or "yes" or "y" or "1" => "on",

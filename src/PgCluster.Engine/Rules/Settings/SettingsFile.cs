@@ -32,13 +32,15 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
                     scope = ScopeOf(line);
                     rules ??= scope is null ? [] : null;
                 }
-                else if (scope is null)
+                else if (scope is null && !AppendedSetting().IsMatch(line))
                 {
-                    rules!.Add(HbaRule.Parse(line).ToString());
+                    rules!.Add(GeneratedLogin.IsOne(line) ? GeneratedLogin.Parse(line).ToString() : HbaRule.Parse(line).ToString());
                 }
-                else if (ReadSetting(line) is var (name, value) && !entries.TryAdd((scope, name), value))
+                else
                 {
-                    throw new FormatException($"{name} is set twice in this section");
+                    // As in postgresql.conf, the last line for a name counts.
+                    var (name, value) = ReadSetting(line);
+                    entries[(scope ?? SettingValues.AllNodes, name)] = value;
                 }
             }
             catch (FormatException e)
@@ -51,6 +53,12 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
             ? throw Invalid("the settings file contains no settings and no [pg_hba] section")
             : new(entries.Count == 0 ? null : SettingValues.Of(entries.Select(e => (e.Key.Scope, e.Key.Name, e.Value))), rules);
     }
+
+    public static SettingsFile Of(SettingsRevision revision) => new(
+        revision.Settings,
+        revision.Access is { } access
+            ? [.. GeneratedLogin.Of(access).Select(login => login.ToString()), .. access.Rules]
+            : null);
 
     public override string ToString()
     {
@@ -121,4 +129,7 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
 
     [GeneratedRegex(@"''|\\['\\]")]
     private static partial Regex Escaped();
+
+    [GeneratedRegex(@"^[\w.]+\s*=")]
+    private static partial Regex AppendedSetting();
 }

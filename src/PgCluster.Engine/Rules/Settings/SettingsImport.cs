@@ -5,10 +5,15 @@ namespace PgCluster.Engine.Rules;
 /// <summary>Derives the desired settings from the nodes' files, so that no node's value changes.</summary>
 internal static class SettingsImport
 {
-    /// <summary>The administrator's values, and those that an agent has written.</summary>
+    // Only a standby reads them, and Patroni writes them only there.
+    private static readonly string[] ForRecovery = ["restore_command", "archive_cleanup_command", "recovery_end_command"];
+
+    /// <summary>
+    /// The administrator's values, and those that an agent has written. A value of ALTER SYSTEM is left out, or it could not be reset.
+    /// </summary>
     public static SettingValues OfAllFiles(IReadOnlyDictionary<string, NodeConfiguration> nodes) => Of(nodes, (name, setting) =>
-        setting.Source == SettingSource.Cluster || (SettingPolicy.IsImported(name, setting.FileValue!)
-            && !(setting.Source == SettingSource.AlterSystem && AgentSettings.Adjusted.Contains(name))));
+        setting.Source == SettingSource.Cluster
+        || (setting.Source != SettingSource.AlterSystem && SettingPolicy.IsImported(name, setting.FileValue!)));
 
     /// <summary>Only the values that an agent has written. They replace a record that etcd has lost.</summary>
     public static SettingValues OfManagedFiles(IReadOnlyDictionary<string, NodeConfiguration> nodes) =>
@@ -22,7 +27,17 @@ internal static class SettingsImport
              where setting.Value.FileValue is not null && setting.Key != SettingPolicy.Revision && isImported(setting.Key, setting.Value)
              select (Scope: node.Key, Name: setting.Key, Value: SettingText.Normalize(setting.Value.FileValue!, setting.Value)))
             .GroupBy(entry => entry.Name)
-            .SelectMany(name => name.Count() == nodes.Count && name.All(entry => entry.Value == name.First().Value)
+            .SelectMany(name =>
+                nodes.ExceptBy(name.Select(entry => entry.Scope), node => node.Key).All(node => IsIndifferent(node.Value, name.Key))
+                && name.All(entry => entry.Value == name.First().Value)
                 ? [name.First() with { Scope = SettingValues.AllNodes }]
                 : StandbyLimits.Names.Contains(name.Key) ? [] : name.AsEnumerable()));
+
+    /// <summary>True when a value for the cluster would change nothing on a node that has no value to import.</summary>
+    private static bool IsIndifferent(NodeConfiguration node, string name) => node.Settings.GetValueOrDefault(name) switch
+    {
+        { Source: SettingSource.AlterSystem } => !AgentSettings.Adjusted.Contains(name),
+        { FileValue: null } => ForRecovery.Contains(name) && node.Settings.GetValueOrDefault("in_hot_standby")?.Value == "off",
+        _ => false,
+    };
 }

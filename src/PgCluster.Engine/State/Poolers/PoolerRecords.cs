@@ -72,6 +72,9 @@ internal sealed record PoolerConsoleState(IReadOnlyList<PoolerDatabase> Database
     /// <summary>True when PgBouncer is shutting down and waits for its last clients. A pause can then no longer be resumed.</summary>
     public bool IsEnding { get; init; }
 
+    /// <inheritdoc cref="PoolerInfo.HasWildcard"/>
+    public bool HasWildcard { get; init; }
+
     /// <summary>True when other processes may share the port (so_reuseport), so that a command may reach any one of them.</summary>
     public bool SharesPort { get; init; }
 

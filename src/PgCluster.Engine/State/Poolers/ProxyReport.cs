@@ -11,9 +11,12 @@ namespace PgCluster.Engine.State;
 /// <param name="Rehearsed">The database move whose pending redirect it has tested in a dry run; null for none.</param>
 /// <param name="Objection">Why it could not apply that redirect; null when it could.</param>
 /// <param name="Mistake">The error in its template, with file and line, that prevents repointing; null when there is none.</param>
+/// <param name="LoginRevision">
+/// The revision of the settings whose access rules the pooler has loaded; null when its logins do not follow the server.
+/// </param>
 internal sealed record ProxyReport(
     string Pooler, long Revision, string? Address, string? Error, string Version, Guid? Rehearsed = null, string? Objection = null,
-    string? Mistake = null)
+    string? Mistake = null, long? LoginRevision = null)
 {
     /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.ProxyReport);

@@ -38,6 +38,11 @@ internal sealed record SettingsRevision(long Number)
     /// <summary>Null while the cluster does not manage pg_hba.conf.</summary>
     public AccessRules? Access { get; init; }
 
+    /// <summary>
+    /// In the history: the masked values and rules that are the same as in the previous revision. Version 0.2.0 lists none.
+    /// </summary>
+    public IReadOnlyList<string>? KeptSecrets { get; init; }
+
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.SettingsRevision);
 
     public static SettingsRevision? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.SettingsRevision);

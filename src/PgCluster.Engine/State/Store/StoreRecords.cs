@@ -122,3 +122,9 @@ internal sealed record StoreEndpointHealth(string Endpoint, bool Healthy, bool I
     /// <summary>How much that may be; 0 when it does not say, as before etcd 3.6.</summary>
     public long Quota { get; init; }
 }
+
+/// <summary>A voting member of etcd, whether or not the configuration lists it.</summary>
+/// <param name="Id">In hexadecimal, as etcdctl expects it.</param>
+/// <param name="Host">The host of its peer URL.</param>
+/// <param name="Responds">True when it responds at one of its client URLs, and knows a leader.</param>
+internal sealed record StoreMember(string Id, string Name, string Host, bool Responds);

@@ -1,0 +1,70 @@
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using PgCluster.Adapters.Grpc;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Adapters.Certificates;
+
+/// <summary>
+/// Reads the certificate that a port presents, which may be older than its file. The result is null for a port that has no TLS or does not
+/// respond. No data is sent after the handshake, so the certificate is not verified.
+/// </summary>
+internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
+{
+    private static readonly byte[] SslRequest = [0, 0, 0, 8, 0x04, 0xD2, 0x16, 0x2F];
+
+    /// <summary>For PostgreSQL and PgBouncer.</summary>
+    public Task<CertificateExpiry?> OfPostgresAsync(string program, HostPort address, CancellationToken cancellationToken) =>
+        ReadAsync(program, address, () => new(), cancellationToken);
+
+    /// <summary>Presents the client's certificate, because etcd logs every handshake without one.</summary>
+    public Task<CertificateExpiry?> OfEtcdAsync(Uri url, EtcdConfig etcd, CancellationToken cancellationToken) => ReadAsync(
+        CertificateExpiry.Etcd, new(url.IdnHost, url.Port),
+        () => etcd.CertFile.Length == 0 ? new() : GrpcCertificates.ForClient(new(etcd.CaFile, etcd.CertFile, etcd.KeyFile)),
+        cancellationToken);
+
+    private static async Task<bool> StartTlsAsync(NetworkStream stream, CancellationToken cancellationToken)
+    {
+        var response = new byte[1];
+        await stream.WriteAsync(SslRequest, cancellationToken);
+        await stream.ReadExactlyAsync(response, cancellationToken);
+        return response[0] == 'S';
+    }
+
+    private async Task<CertificateExpiry?> ReadAsync(
+        string program, HostPort address, Func<SslClientAuthenticationOptions> createOptions, CancellationToken cancellationToken)
+    {
+        CertificateExpiry? served = null;
+        using var limit = new TimeLimit(timeout, time, cancellationToken);
+        try
+        {
+            using var socket = await KnownHost.Of(address.Host).ConnectAsync(address.Port, limit.Token);
+            await using var stream = new NetworkStream(socket);
+            if (program == CertificateExpiry.Etcd || await StartTlsAsync(stream, limit.Token))
+            {
+                var options = createOptions();
+                options.TargetHost = address.Host;
+                options.AllowTlsResume = false;
+                options.CertificateChainPolicy ??=
+                    new() { TrustMode = X509ChainTrustMode.CustomRootTrust, DisableCertificateDownloads = true };
+                options.RemoteCertificateValidationCallback = (_, certificate, _, _) =>
+                    (served = certificate is X509Certificate2 leaf ? new(program, leaf.NotAfter, "") : null) is not null;
+                await using var secured = new SslStream(stream);
+                await secured.AuthenticateAsClientAsync(options, limit.Token);
+
+                // PostgreSQL logs a connection that ends without this.
+                await secured.ShutdownAsync();
+            }
+        }
+        catch (Exception e)
+            when (e is SocketException or IOException or AuthenticationException or OperationCanceledException or PgClusterException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+
+        return served;
+    }
+}

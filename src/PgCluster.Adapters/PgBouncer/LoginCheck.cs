@@ -1,0 +1,105 @@
+using System.Text.RegularExpressions;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.PgBouncer;
+
+/// <summary>Compares the logins of a running PgBouncer with those of the primary. It runs on the pooler's host.</summary>
+internal sealed partial class LoginCheck(
+    ClusterConfig config, PoolerConfig pooler, PoolerTemplate template, IPoolerConsole console, TimeProvider time)
+{
+    public const string Name = "PoolerLogins";
+
+    /// <summary>How long the check waits for the proxy to apply a recent change.</summary>
+    public static readonly TimeSpan Patience = 3 * LoginFollower.Interval;
+
+    private const string Follow = "or let the pooler follow the server (docs/how-to/logins.md)";
+
+    /// <summary>An administrator's pooler has no result if the agents lack the privileges for the comparison.</summary>
+    public async Task<PreflightCheck[]> RunAsync(ISettingsAgent primary, CancellationToken cancellationToken)
+    {
+        var (entries, began) = (template.ReadEntries(), time.GetTimestamp());
+        var follows = entries.FollowsLogins(pooler);
+        try
+        {
+            while (true)
+            {
+                var server = (await primary.ReadLoginsAsync("", cancellationToken))!;
+                var running = await console.ShowConfigAsync(cancellationToken);
+                if (!follows)
+                {
+                    return [.. OfOwnFiles(server, running, entries)];
+                }
+
+                var files = new LoginFiles(config, pooler, server, entries.Aliases);
+                if (files.AreLoadedBy(running) || time.GetElapsedTime(began) > Patience)
+                {
+                    return [.. OfGeneratedFiles(files, running)];
+                }
+
+                await Task.Delay(LoginFollower.Interval / 4, time, cancellationToken);
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
+        {
+            return follows || e is PgClusterException { Reason: not Reason.NotSupportedHere } ? [Unknown(pooler.Name, e.Message)] : [];
+        }
+    }
+
+    public static PreflightCheck Unknown(string pooler, string cause) => new(
+        Name, CheckStatus.Warning, $"could not compare the logins of pooler {pooler} with the primary's: {cause}",
+        "correct that; until then, the pooler keeps the passwords and rules that it has");
+
+    private IEnumerable<PreflightCheck> OfGeneratedFiles(LoginFiles files, PoolerSetup running) => !files.AreLoadedBy(running)
+        ? [Result(CheckStatus.Failed, "does not have the primary's current passwords and access rules",
+            "reload the proxy and check its log; the template must not set auth_type, auth_file or auth_hba_file after the %include")]
+        : files.Rules.Incomplete.Select(rule => Result(
+                PoolerRules.Refuses(rule) ? CheckStatus.Failed : CheckStatus.Warning, $"cannot apply the rule '{rule.Text}'",
+                "name the roles, databases and networks instead of a pattern or an unknown host"))
+            .DefaultIfEmpty(Result(CheckStatus.Passed, "has the primary's passwords and access rules"));
+
+    private IEnumerable<PreflightCheck> OfOwnFiles(ServerLogins server, PoolerSetup running, PoolerEntries entries)
+    {
+        // An administrator's pooler may use other passwords on purpose, with a forced user or for another server.
+        var isGenerated = File.ReadLines(pooler.TemplateFile).FirstOrDefault() == ProductionTemplate.Heading;
+        var (status, usersFile) = (isGenerated ? CheckStatus.Failed : CheckStatus.Warning, running.Setting("auth_file"));
+        var users = UserLine().Matches(usersFile.Length > 0 ? File.ReadAllText(usersFile) : "")
+            .ToLookup(line => HbaMatcher.Unquote(line.Groups[1].Value), line => HbaMatcher.Unquote(line.Groups[2].Value));
+        LoginRole[] known = [.. server.Roles.Where(role => users.Contains(role.Name) || running.Setting("auth_user").Length > 0)];
+        string[] stale =
+            [.. known.Where(role => users[role.Name].LastOrDefault() is [_, ..] secret && Differs(secret, role)).Select(r => r.Name)];
+
+        // A rejection from all addresses either stops the pooler's own login too, or is meant for direct clients.
+        var own = HbaRule.ParseFile(
+            running.Setting("auth_type") == "hba" ? File.ReadAllText(running.Setting("auth_hba_file")) : "host all all all md5");
+        string[] admitted =
+        [
+            .. AccessComparison.Admissions(
+                    [.. new PoolerRules(server with { Roles = known }, entries.Aliases).Translated], own,
+                    new Dictionary<string, IReadOnlyList<string>>())
+                .Select(admission => admission.Before).Where(rule => rule is { Rejects: true, Address: not ("" or "0.0.0.0/0" or "::/0") })
+                .Select(rule => rule!.Address).Distinct(),
+        ];
+        PreflightCheck?[] problems =
+        [
+            stale.Length == 0 ? null : Result(status, $"has another password than the primary for {string.Join(", ", stale)}",
+                $"update {usersFile} and reload PgBouncer, {Follow}"),
+            admitted.Length == 0 ? null : Result(status, $"admits logins from {string.Join(", ", admitted)} that the primary refuses",
+                $"reject them in PgBouncer's auth_hba_file and reload it, {Follow}"),
+        ];
+        return problems.OfType<PreflightCheck>().DefaultIfEmpty(
+            Result(CheckStatus.Passed, "has its own files, with no outdated SCRAM password and no address that the primary rejects"));
+    }
+
+    private static bool Differs(string secret, LoginRole role) =>
+        secret != role.Verifier && ScramVerifier.Accepts(role.Verifier, secret) == false;
+
+    private PreflightCheck Result(CheckStatus status, string evidence, string remedy = "") =>
+        new(Name, status, $"pooler {pooler.Name} {evidence}", remedy, Reason.InvalidConfiguration);
+
+    [GeneratedRegex("""^\s*("(?:[^"]|"")*")\s*("(?:[^"]|"")*")""", RegexOptions.Multiline)]
+    private static partial Regex UserLine();
+}

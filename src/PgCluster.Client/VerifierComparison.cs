@@ -1,0 +1,48 @@
+using Npgsql;
+
+namespace PgCluster.Client;
+
+/// <summary>Compares the password verifiers of the two servers of a database move.</summary>
+internal static class VerifierComparison
+{
+    private const string UsersSql = """
+        SELECT rolname::text, '' FROM pg_roles WHERE rolcanlogin AND NOT rolsuper AND oid IN (
+          SELECT usesysid FROM pg_stat_activity WHERE datname = current_database() AND usename <> session_user
+          UNION SELECT datdba FROM pg_database WHERE datname = current_database())
+        """;
+
+    private const string DigestsSql = "SELECT rolname::text, sha256(convert_to(coalesce(rolpassword, ''), 'UTF8'))::text FROM pg_authid";
+
+    /// <summary>The owner and the connected roles of the source whose verifiers differ, or cannot be read.</summary>
+    public static async Task<IReadOnlyList<string>> FindDifferentAsync(
+        NpgsqlDataSource source, NpgsqlDataSource target, CancellationToken cancellationToken)
+    {
+        var here = await ReadAsync(source, DigestsSql, cancellationToken);
+        var there = await ReadAsync(target, DigestsSql, cancellationToken);
+        var users = await ReadAsync(source, UsersSql, cancellationToken);
+        return [.. users.Keys.Except(here.Intersect(there).Select(role => role.Key)).Order(StringComparer.Ordinal)];
+    }
+
+    private static async Task<Dictionary<string, string>> ReadAsync(
+        NpgsqlDataSource server, string sql, CancellationToken cancellationToken)
+    {
+        var rows = new Dictionary<string, string>();
+        try
+        {
+            await using var command = server.CreateCommand(sql);
+            await using var reader = await command.ExecuteReaderAsync(cancellationToken);
+            while (await reader.ReadAsync(cancellationToken))
+            {
+                rows[reader.GetString(0)] = reader.GetString(1);
+            }
+
+            return rows;
+        }
+        catch (NpgsqlException e)
+        {
+            return e.SqlState == PostgresErrorCodes.InsufficientPrivilege
+                ? []
+                : throw new PgClusterException(Reason.PostgresUnavailable, $"could not compare the roles of both servers: {e.Message}", e);
+        }
+    }
+}

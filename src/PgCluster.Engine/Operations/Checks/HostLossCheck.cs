@@ -1,0 +1,53 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Decides whether etcd keeps its quorum after the loss of any one host.</summary>
+internal static class HostLossCheck
+{
+    private const string Name = "HostLoss";
+
+    /// <summary>A layout without redundancy is the operator's choice, and only a warning. Redundancy that was lost is a failure.</summary>
+    /// <param name="members">The voting members of an etcd that has a quorum; null when they are unknown.</param>
+    public static IEnumerable<PreflightCheck> Run(IReadOnlyList<StoreMember>? members, ClusterConfig config)
+    {
+        var isOneMachine = config.Nodes.All(node => HostPort.IsLoopback(node.Host));
+        if (members is [] || (members is [_] && isOneMachine))
+        {
+            return [];
+        }
+
+        var quorum = (members?.Count / 2) + 1;
+        StoreMember[] up = [.. (members ?? []).Where(member => member.Responds)];
+        if (members is null || up.Length < quorum)
+        {
+            return [new(Name, CheckStatus.Warning, "could not check the members of etcd from this machine",
+                "run the check on a host that can reach the client URL of every member", Reason.StoreUnavailable)];
+        }
+
+        var (critical, down) = (Critical(up), members.Except(up).ToArray());
+        var evidence = (critical.Length == 0
+                ? "etcd keeps its quorum after the loss of any host"
+                : $"the loss of {string.Join(" or ", critical)} would end the quorum of etcd")
+            + FormattableString.Invariant($"; {up.Length} of {members.Count} voting members respond");
+        return
+        [
+            down.Length > 0
+                ? new(Name, critical.Except(Critical(members)).Any() ? CheckStatus.Failed : CheckStatus.Warning,
+                    $"{evidence}, but not {string.Join(", ", down.Select(member => $"{member.Name} at {member.Host}"))}",
+                    $"start that member; if its host is gone, run etcdctl member remove {down[0].Id}, and add a member on another host",
+                    Reason.StoreUnavailable)
+            : critical.Length > 0 ? new(Name, CheckStatus.Warning, evidence, "run three or five members of etcd, each on its own host")
+            : new(Name, CheckStatus.Passed, evidence),
+        ];
+
+        string[] Critical(IReadOnlyList<StoreMember> voters) =>
+            [.. voters.GroupBy(HostOf).Where(host => voters.Count - host.Count() < quorum).Select(host => host.Key)
+                .Order(StringComparer.Ordinal)];
+
+        // In a playground, each process stands for a host.
+        string HostOf(StoreMember member) =>
+            isOneMachine ? member.Name : config.Nodes.FirstOrDefault(node => node.Host == member.Host)?.Name ?? member.Host;
+    }
+}
