@@ -64,8 +64,11 @@ internal sealed class DelegatedOperation(ClusterScope cluster, ClusterOperation 
 
     private async Task<bool> StartAsync(IOperationHost host, OperationWatch watch)
     {
-        using var limit = new CancellationTokenSource(cluster.Config.Failover.FollowTimeout, cluster.Time);
-        for (var isFirst = true; !limit.IsCancellationRequested; isFirst = false)
+        // The agent plans again before it responds, which for settings includes a temporary server on every node.
+        var (began, patience) = (cluster.Time.GetTimestamp(), cluster.Config.Failover.FollowTimeout);
+        using var limit = new CancellationTokenSource(
+            order.Settings is null ? patience : patience + SettingsOperation.TrialTimeout, cluster.Time);
+        for (var isFirst = true; cluster.Time.GetElapsedTime(began) < patience; isFirst = false)
         {
             try
             {

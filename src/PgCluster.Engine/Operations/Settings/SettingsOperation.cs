@@ -11,7 +11,8 @@ namespace PgCluster.Engine.Operations;
 internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest request)
     : RollingRestartOperation(cluster, request.Why, request.Actor), IOperation<IReadOnlyList<SettingChange>>
 {
-    private static readonly TimeSpan TrialTimeout = TimeSpan.FromMinutes(2);
+    public static readonly TimeSpan TrialTimeout = TimeSpan.FromMinutes(2);
+
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private SettingsWriter _writer = null!;
