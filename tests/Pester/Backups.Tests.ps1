@@ -40,7 +40,7 @@ Describe 'Backups' -Tag Cluster {
         $backups | Out-String -Width 200 | Should -Match "$($test.Label) +Full +\d{4}-[\d :-]+ \d{4}-"
         $ranges | Out-String -Width 200 | Should -Match '1 +True +\d{4}-'
         (Invoke-Example Test-PgBackup).Passed | Should -Be $true, $true
-        Test-PgCluster | Should -BeTrue
+        Test-PgCluster -Detailed | Where-Object Status -EQ Failed | Should -BeNullOrEmpty
     }
 
     It 'fail their test and the health check with <Case>' -ForEach @(

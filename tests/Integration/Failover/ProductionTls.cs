@@ -1,5 +1,6 @@
 using Npgsql;
 using PgCluster.Adapters.PgBouncer;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Tests.Integration.Fixtures;
@@ -14,6 +15,14 @@ internal static class ProductionTls
     /// <summary>Gives the poolers the template of a real host, with TLS to clients and servers.</summary>
     public static async Task UseProductionTemplateAsync(this ClusterLab lab)
     {
+        // JDBC refuses the playground's verifier, which has one iteration.
+        await using (var source = NpgsqlDataSource.Create(lab.ConnectionString("app")))
+        {
+            var password = new Uri(lab.Info.ClientUri).UserInfo.Split(':')[1];
+            await using var command = source.CreateCommand($"ALTER ROLE app PASSWORD '{ScramVerifier.Of(password)}'");
+            await command.ExecuteNonQueryAsync(Token);
+        }
+
         var config = lab.Config with { Postgres = lab.Config.Postgres with { CaFile = lab.Config.Tls.CaFile } };
         foreach (var pooler in config.Poolers)
         {
