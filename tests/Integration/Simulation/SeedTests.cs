@@ -15,6 +15,9 @@ public sealed class SeedTests
     public Task More_fixed_seeds_pass() => RunSeedsAsync(QuickSeeds + 1, AllSeeds - QuickSeeds);
 
     [Fact]
+    public Task A_primary_that_a_planned_failover_has_stopped_returns_after_a_restore_of_etcd() => RunSeedsAsync(297488, 1);
+
+    [Fact]
     public async Task Scripted_scenarios_pass() => Assert.Contains("scenarios, 0 failed", await Simulator.RunAsync("scenarios", "1"));
 
     [Fact]

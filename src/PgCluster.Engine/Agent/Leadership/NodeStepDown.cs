@@ -28,6 +28,12 @@ internal sealed class NodeStepDown(NodeContext node)
     /// <summary>Steps down when the server has crashed or must not start.</summary>
     public async Task KillAndReleaseAsync(string why, CancellationToken cancellationToken)
     {
+        // A server that an operation has shut down cleanly would otherwise count as stopped by an operator, and stay down.
+        if (node.Status?.State == NodeState.Stopped)
+        {
+            node.Intend(i => i.Stop());
+        }
+
         // Backends outlive their postmaster briefly, and can still commit.
         await KillAsync();
         await node.MarkDeposedAsync();
